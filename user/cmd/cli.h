@@ -55,6 +55,9 @@ void cli_record_command(struct cli *c);
 struct child;
 int cli_start_notifier(struct cli *c, struct child *notifier);
 
+/* In run_export.c: the arguments are different volumes, and fit the options. 0, or CMD_USAGE. */
+int cli_check_exports(struct cli *c);
+
 /* In balance.c: a plan as a table or as JSON. */
 struct balance;
 void print_plan(const struct balance *b);

@@ -20,6 +20,7 @@ foreach name : [
     'receive-offset', 'receive-abort', 'snapshot-unschedule',
     'mirror-add', 'mirror-list', 'mirror-sync', 'mirror-demote', 'mirror-promote', 'mirror-resync', 'mirror-remove',
     'mirror-leave', 'mirror-serve', 'site-add', 'site-list', 'site-remove',
+    'worker-add', 'worker-remove', 'worker-list',
     'events', 'notify-test', 'notify-send',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
     'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
@@ -95,6 +96,7 @@ commands_src = files(
     'volume_change.c',
     'volume_create.c',
     'volume_move.c',
+    'worker.c',
     'xbd.c',
 )
 xbd = executable('xbd', commands_src, bpf_skel['trace'],

@@ -7,6 +7,7 @@
 #include "cmd/options_cluster.h"
 #include "cmd/options_common.h"
 #include "cmd/options_site.h"
+#include "cmd/options_worker.h"
 
 static const struct cmd_opt opts_witness_run[] = {
 	SETTING("name", "NAME", "node.name", "node name; default: witness"),
@@ -290,10 +291,14 @@ static const struct cmd_opt opts_export[] = {
 	FLAG("standby",
 	     "accept connections immediately, and take over when the owner exits or fails"),
 	FLAG("take-over", "take over from the current owner, regardless of export.take_over"),
+	OPTION("worker", "NAME", OPT_NAME,
+	       "run as a worker of this name, also without volumes; see xbd worker add"),
 	SETTING("host", "NAME", "export.host", "name of this host in the list of named standbys"),
-	SETTING("unix", "PATH", "export.unix", "Unix socket for NBD clients"),
+	SETTING("unix", "PATH", "export.unix",
+		"Unix socket for NBD clients; DIR/ stands for DIR/VOLUME.nbd"),
 	SETTING("vhost-user", "PATH", "export.vhost_user",
-		"Unix socket for vhost-user-blk clients, in addition to NBD"),
+		"Unix socket for vhost-user-blk clients, in addition to NBD; DIR/ stands for "
+		"DIR/VOLUME.vhost"),
 	SETTING("unix-group", "GROUP", "export.unix_group",
 		"group whose members may connect to the Unix sockets"),
 	SETTING("unix-mode", "MODE", "export.unix_mode",

@@ -10,7 +10,8 @@
 #include "base/error.h"
 #include "sys/config/effect.h"
 
-#define SUGGEST_MAX 2 /* edits between a wrong word and the one suggested */
+#define SUGGEST_MAX   2	  /* edits between a wrong word and the one suggested */
+#define FEW_WORDS_MAX 136 /* with the disks of a server */
 
 struct parse {
 	struct cmd_line *line;
@@ -270,8 +271,12 @@ static void tidy_list(const char *placeholder, const char *list)
 static int take_args(struct parse *p, unsigned used)
 {
 	struct cmd_line *line = p->line;
+	enum cmd_id id = line->cmd->id;
 	unsigned n = 0;
 
+	if (p->nwords > FEW_WORDS_MAX && id != CMD_export && id != CMD_worker_add &&
+	    id != CMD_worker_remove)
+		return REFUSE(p, "too many arguments");
 	for (; n < CMD_ARGS_MAX && line->cmd->arg[n].name; n++) {
 		const struct cmd_arg *a = &line->cmd->arg[n];
 

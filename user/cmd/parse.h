@@ -11,7 +11,7 @@
 #include "sys/config/config.h"
 
 #define CMD_WHY_MAX   512
-#define CMD_WORDS_MAX 136 /* with the disks of a server */
+#define CMD_WORDS_MAX 4104 /* with the volumes of a worker */
 
 struct cmd_value {
 	const struct cmd_opt *opt;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/daemons.h"
+#include "control/query/workers.h"
 #include "base/json_text.h"
 #include "cmd/status.h"
 #include "observe/metrics/tables.h"
@@ -58,7 +59,7 @@ static void print_copies(const json_t *answer)
 		       100.0 * (double)copied / (double)data, "");
 }
 
-static void print_daemon(const struct report *r)
+static void print_daemon(const struct reports *all, const struct report *r)
 {
 	const json_t *answer = r->reply, *o;
 	unsigned n = 0;
@@ -69,9 +70,19 @@ static void print_daemon(const struct report *r)
 		return;
 	}
 	printf(", up for %lld s\n", daemon_number(answer, "uptime_ms") / 1000);
-	o = json_object_get(answer, "net");
+	o = daemons_find_sharer(all, r, "net") == r ? json_object_get(answer, "net") : NULL;
 	for (const struct counter_section *s = counter_sections; s->key; s++) {
-		n += print_numbers(json_object_get(answer, s->key), s->rows, s->title);
+		const struct report *first = daemons_find_sharer(all, r, s->key);
+		const char *title = daemon_shares_counters(r, s->key)
+					    ? FORMAT("%s, shared by volumes of worker %s", s->title,
+						     get_text(answer, "worker"))
+					    : s->title;
+
+		if (first != r) {
+			printf("\n%s: see export %s\n", title, first->name);
+			continue;
+		}
+		n += print_numbers(json_object_get(answer, s->key), s->rows, title);
 		if (!strcmp(s->key, "net")) {
 			print_share(o);
 			print_copies(answer);
@@ -104,7 +115,7 @@ int cmd_stats(struct cli *c)
 			continue;
 		if (r != daemons.at)
 			putchar('\n');
-		print_daemon(r);
+		print_daemon(&daemons, r);
 	}
 	reports_free(&daemons);
 	return err;

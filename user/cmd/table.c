@@ -114,6 +114,7 @@ const struct cmd_group cmd_groups[] = {
 	{"stream", "check the backup streams of xbd send"},
 	{"volume", "create, resize, move and delete xbd volumes"},
 	{"witness", "quorum tiebreaker for xbd volumes with two replicas"},
+	{"worker", "add and remove the volumes of a running xbd export"},
 	{NULL},
 };
 
@@ -122,7 +123,7 @@ const struct cmd_topic cmd_topics[] = {
 	 {"status", "df", "volume list", "volume create", "volume resize", "map", "unmap",
 	  "snapshot create", "snapshot list", "help"}},
 	{"Cluster setup", {"cluster", "config"}},
-	{"Volumes", {"volume", "export"}},
+	{"Volumes", {"volume", "export", "worker"}},
 	{"Snapshots and backup", {"snapshot", "send", "receive", "stream", "mirror", "site"}},
 	{"Disks and healing",
 	 {"node", "rebalance", "manager status", "manager pause", "manager resume"}},

@@ -219,8 +219,14 @@ struct cmd_arg {
 	X(site_remove, "site remove", JSON, opts_site_remove, "remove a site that no mirror uses", \
 	  ARG("NAME", NONE))                                                                       \
 	X(export, "export", TEXT, opts_export,                                                     \
-	  "serve a volume over NBD and vhost-user, to use it or import an image",                  \
-	  ARG("VOLUME", VOLUME))                                                                   \
+	  "serve volumes over NBD and vhost-user, to use them or import an image",                 \
+	  OPTIONAL("VOLUME...", VOLUME))                                                           \
+	X(worker_add, "worker add", JSON, opts_worker_add, "add volumes to a running export",      \
+	  ARG("VOLUME...", VOLUME))                                                                \
+	X(worker_remove, "worker remove", JSON, opts_worker_remove,                                \
+	  "stop serving volumes, and keep their export running", ARG("VOLUME...", VOLUME))         \
+	X(worker_list, "worker list", JSON, NULL,                                                  \
+	  "list the workers of this host and their volumes")                                       \
 	X(map, "map", JSON, opts_map, "attach an exported volume as a local block device",         \
 	  OPTIONAL("VOLUME", VOLUME))                                                              \
 	X(unmap, "unmap", JSON, opts_unmap, "remove the block device of a volume",                 \

@@ -1,9 +1,49 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Runs the event loop until the replicas have caught up, and releases the volume. */
+/* Waits until the replicas have caught up, and releases the volume. */
 #include "base/bits.h"
 #include "base/minmax.h"
 #include "engine/coordinator/closing.h"
 #include "volume/private.h"
+
+void volume_continue_stop(struct volume *vol, bool may_wait)
+{
+	static const char *const causes[] = {
+		[CO_CLOSING_WAITS] = "the wait was interrupted",
+		[CO_CLOSING_STALLED] = "it makes no progress",
+		[CO_CLOSING_TOO_SLOW] = "its resync takes too long",
+	};
+	bool is_book_busy = !ledger_is_idle(vol->ledger) || volume_now(vol) < vol->poll_due_at;
+	enum co_closing_state state =
+		co_closing_step(&vol->closing, vol->co, volume_now(vol), is_book_busy);
+
+	if (state == CO_CLOSING_WAITS && may_wait)
+		return;
+	FOR_BITS (node, vol->closing.nodes)
+		volume_log_warn(vol,
+				"closing before node %s is in sync, because %s: the manager or the "
+				"next export resyncs it",
+				vol->node[node].name, causes[state]);
+	volume_halt(vol, !vol->blk.in_flight);
+}
+
+void volume_begin_stop(struct volume *vol, unsigned timeout_ms)
+{
+	if (!vol->co || volume_is_outdated(vol)) {
+		volume_halt(vol, !vol->blk.in_flight);
+		return;
+	}
+	blk_hold(&vol->blk);
+	loop_update_clock(vol->loop);
+	co_closing_begin(&vol->closing, vol->co, volume_now(vol), timeout_ms * NS_MS);
+	volume_continue_stop(vol, true);
+}
+
+uint64_t volume_send_stopping(struct volume *vol)
+{
+	uint64_t deadline = min_u64(volume_send(vol), volume_now(vol) + CO_CLOSING_POLL_NS);
+
+	return volume_has_work(vol) ? volume_now(vol) : deadline;
+}
 
 static void wake_loop(struct loop_timer *t)
 {
@@ -12,8 +52,7 @@ static void wake_loop(struct loop_timer *t)
 /* False: the loop has failed, or the volume's user cannot wait any longer. */
 static bool run_turn(struct volume *vol, struct loop_timer *timer)
 {
-	loop_timer_set(vol->loop, timer,
-		       min_u64(volume_send(vol), volume_now(vol) + CO_CLOSING_POLL_NS));
+	loop_timer_set(vol->loop, timer, volume_send_stopping(vol));
 	if (loop_receive(vol->loop, !volume_has_work(vol)))
 		return false;
 	volume_receive(vol);
@@ -21,36 +60,12 @@ static bool run_turn(struct volume *vol, struct loop_timer *timer)
 	return !vol->ops->continue_stop || vol->ops->continue_stop(vol->ctx);
 }
 
-static void await_replicas(struct volume *vol, unsigned timeout_ms)
-{
-	static const char *const causes[] = {
-		[CO_CLOSING_WAITS] = "the wait was interrupted",
-		[CO_CLOSING_STALLED] = "it makes no progress",
-		[CO_CLOSING_TOO_SLOW] = "its resync takes too long",
-	};
-	struct loop_timer timer = {.fn = wake_loop};
-	enum co_closing_state state;
-	struct co_closing closing;
-
-	blk_hold(&vol->blk);
-	loop_update_clock(vol->loop);
-	co_closing_begin(&closing, vol->co, volume_now(vol), timeout_ms * NS_MS);
-	do
-		state = co_closing_step(&closing, vol->co, volume_now(vol),
-					!ledger_is_idle(vol->ledger) ||
-						volume_now(vol) < vol->poll_due_at);
-	while (state == CO_CLOSING_WAITS && run_turn(vol, &timer));
-	loop_timer_cancel(vol->loop, &timer);
-	FOR_BITS (node, closing.nodes)
-		volume_log_warn(vol,
-				"closing before node %s is in sync, because %s: the manager or the "
-				"next export resyncs it",
-				vol->node[node].name, causes[state]);
-}
-
 void volume_stop(struct volume *vol, unsigned timeout_ms)
 {
-	if (vol->co && !volume_is_outdated(vol))
-		await_replicas(vol, timeout_ms);
-	volume_halt(vol, !vol->blk.in_flight);
+	struct loop_timer timer = {.fn = wake_loop};
+
+	volume_begin_stop(vol, timeout_ms);
+	while (volume_is_open(vol))
+		volume_continue_stop(vol, run_turn(vol, &timer));
+	loop_timer_cancel(vol->loop, &timer);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -127,23 +128,29 @@ static void remove_dead_socket(struct volume *vol)
 	struct admin *a;
 
 	if (!admin_path(path, sizeof(path), vol->cfg->conf->run_dir, kind, vol->cfg->volume) &&
-	    admin_pid(path) == -ECONNREFUSED &&
+	    !access(path, F_OK) &&
 	    !admin_open(&a, vol->loop, path, volume_handlers, vol, why, sizeof(why)))
 		admin_close(a);
 }
 
+static int open_admin(struct volume *vol, char why[ADMIN_WHY_MAX])
+{
+	int err = admin_open(&vol->admin, vol->loop, vol->admin_path,
+			     vol->snapshot ? volume_snapshot_handlers : volume_handlers, vol, why,
+			     ADMIN_WHY_MAX);
+
+	if (!err)
+		admin_set_task(vol->admin, vol->task);
+	return err;
+}
+
 static int start_admin(struct volume *vol)
 {
-	unsigned tries = 0;
 	char why[ADMIN_WHY_MAX] = "";
 	int err;
 
 	remove_dead_socket(vol);
-	do
-		err = admin_open(&vol->admin, vol->loop, vol->admin_path,
-				 vol->snapshot ? volume_snapshot_handlers : volume_handlers, vol,
-				 why, sizeof(why));
-	while (patience(err, &tries));
+	err = open_admin(vol, why);
 	if (!err || !vol->cfg->admin_optional || err == -XBD_EINUSE)
 		return err ? volume_fail(vol, err, "control socket", why) : 0;
 	volume_log_warn(
@@ -161,16 +168,13 @@ static uint64_t rename_admin(struct volume *vol)
 
 	if (!vol->admin_at || volume_now(vol) < vol->admin_at)
 		return vol->admin_at ? vol->admin_at : UINT64_MAX;
-	net_flush(vol->net);
 	admin_close(vol->admin);
 	vol->admin = NULL;
 	vol->admin_at = 0;
 	if (plan_admin(vol))
 		volume_log_warn(vol, "%s", vol->why);
-	else if (admin_open(&vol->admin, vol->loop, vol->admin_path, volume_handlers, vol, why,
-			    sizeof(why)))
+	else if (open_admin(vol, why))
 		vol->admin_at = volume_now(vol) + RENAME_AGAIN_NS;
-	volume_wake(vol); /* the loop has turned meanwhile */
 	return vol->admin_at ? vol->admin_at : UINT64_MAX;
 }
 
@@ -183,11 +187,37 @@ static void set_limits(void *ctx, const struct rate_limits *limits)
 	volume_log_info(vol, "the rate limits have changed");
 }
 
+int volume_listen(struct volume *vol)
+{
+	const struct volume_config *cfg = vol->cfg;
+	const struct record_watch_ops watch = {.node = volume_report_node,
+					       .grown = cfg->maintenance ? NULL
+									 : volume_report_growth,
+					       .limits = set_limits,
+					       .request = volume_handle_relayed};
+	int err;
+
+	XBD_ASSERT(volume_is_open(vol) && !vol->admin && !vol->records);
+	if (cfg->snapshot) /* any number of programs may read it */
+		return cfg->admin_optional ? 0 : start_admin(vol);
+	err = cfg->no_admin ? 0 : start_admin(vol);
+	if (!err && record_watch_start(&vol->records, vol->loop, cfg, &watch, vol))
+		volume_log_warn(vol, "cannot start a thread: node addresses changed on another "
+				     "host will not be detected");
+	return err;
+}
+
+void volume_stop_listening(struct volume *vol)
+{
+	admin_close(vol->admin);
+	vol->admin = NULL;
+	record_watch_stop(vol->records);
+	vol->records = NULL;
+}
+
 static int open_parts(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
 		      const struct volume_ops *ops, void *ctx)
 {
-	struct record_watch_ops watch = {
-		.node = volume_report_node, .limits = set_limits, .request = volume_handle_relayed};
 	int err;
 
 	XBD_ASSERT(!vol->co && ops->log);
@@ -199,21 +229,12 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 	vol->start_ns = loop_now(loop);
 	vol->move_rate = cfg->conf->export.move_rate;
 	blk_set_limits(&vol->blk, &cfg->limits);
-	watch.grown = cfg->maintenance ? NULL : volume_report_growth;
 	memset(vol->node_of_peer, UINT8_MAX, sizeof(vol->node_of_peer));
-	if (cfg->snapshot && cfg->admin_optional) /* any number of programs may read it */
-		return hub_join(vol) ?: volume_open_snapshot(vol);
-	err = plan_admin(vol) ?: hub_join(vol);
+	err = cfg->snapshot && cfg->admin_optional ? 0 : plan_admin(vol);
+	err = err ?: hub_join(vol);
 	if (cfg->snapshot)
-		return err ?: volume_open_snapshot(vol) ?: start_admin(vol);
-	err = err ?: add_nodes(vol) ?: volume_make_coordinator(vol);
-	if (err || cfg->only_watches)
-		return err;
-	err = cfg->no_admin ? 0 : start_admin(vol);
-	if (!err && record_watch_start(&vol->records, loop, cfg, &watch, vol))
-		volume_log_warn(vol, "cannot start a thread: node addresses changed on another "
-				     "host will not be detected");
-	return err;
+		return err ?: volume_open_snapshot(vol);
+	return err ?: add_nodes(vol) ?: volume_make_coordinator(vol);
 }
 
 int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
@@ -234,6 +255,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 		.ctx = vol,
 	};
 	int err = blk_init(&vol->blk, &blk);
+	unsigned tries = 0;
 
 	vol->task = cfg->task;
 	vol->hub = cfg->hub ?: &vol->own_hub;
@@ -246,15 +268,18 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 	if (cfg->key && !vol->cipher)
 		return volume_fail(vol, -EOPNOTSUPP, "encryption",
 				   "OpenSSL does not offer AES-256-XTS");
-	return open_parts(vol, loop, cfg, ops, ctx);
+	err = open_parts(vol, loop, cfg, ops, ctx);
+	if (err || cfg->task)
+		return err;
+	do
+		err = volume_listen(vol);
+	while (patience(err, &tries));
+	return err;
 }
 
 void volume_halt(struct volume *vol, bool releases)
 {
-	admin_close(vol->admin);
-	vol->admin = NULL;
-	record_watch_stop(vol->records);
-	vol->records = NULL;
+	volume_stop_listening(vol);
 	if (vol->snapshot)
 		list_remove(&vol->member.reader_link);
 	reader_close(vol->snapshot);
@@ -262,7 +287,6 @@ void volume_halt(struct volume *vol, bool releases)
 	if (vol->co && releases && !co_is_fenced(vol->co)) {
 		co_close(vol->co, volume_now(vol));
 		net_flush(vol->net);
-		(void)loop_turn(vol->loop, false);
 	}
 	volume_free_coordinator(vol);
 }
@@ -304,7 +328,7 @@ int volume_reopen(struct volume *vol, const struct volume_config *cfg)
 	close_parts(vol);
 	memset(vol, 0, offsetof(struct volume, blk));
 	vol->blk.cfg.size = cfg->size - cfg->padding;
-	err = open_parts(vol, loop, cfg, ops, ctx);
+	err = open_parts(vol, loop, cfg, ops, ctx) ?: volume_listen(vol);
 	if (err)
 		volume_halt(vol, false);
 	return err;

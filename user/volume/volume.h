@@ -33,6 +33,7 @@
 #include "volume/node_address.h"
 #include "volume/request_queue.h"
 #include "sys/config/config.h"
+#include "engine/coordinator/closing.h"
 #include "engine/coordinator/standby.h"
 #include "sys/io/log.h"
 #include "sys/io/loop_task.h"
@@ -91,7 +92,7 @@ struct volume_config {
 	bool no_admin;	       /* no control socket */
 	bool stands_by;	       /* its control socket is of the kind "standby" */
 	bool waits;	       /* opens the volume only when it is free */
-	bool only_watches;     /* set by volume_watch_owner */
+	bool only_watches;     /* set by volume_begin_watch */
 	bool standby_named;    /* the record names this host */
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
 	uint32_t silence_ms;   /* as in struct co_standby_config */
@@ -206,6 +207,7 @@ struct volume {
 	uint8_t node_of_peer[NET_PEERS_MAX];   /* node index by handle; UINT8_MAX = none */
 	uint8_t sender[CO_NODES_MAX];	       /* as in struct co_config */
 
+	struct co_closing closing;
 	struct request_queue queue; /* on_no_quorum = io-error only */
 	bool has_queue;
 	bool up_to_date; /* the stores have agreed with the record */
@@ -246,20 +248,29 @@ struct volume {
 
 /*
  * Make all ready that can fail; *vol is zeroed. No other host is disturbed yet. An error leaves one
- * line in vol->why; volume_close comes after it, too.
+ * line in vol->why; volume_close comes after it, too. With a task, volume_listen is left to the
+ * caller; otherwise it waits for a moment if the control socket is in use.
  */
 int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
 		const struct volume_ops *ops, void *ctx);
+/* Opens the control socket and follows the metadata. Errors as above; it may be repeated. */
+int volume_listen(struct volume *vol);
+void volume_stop_listening(struct volume *vol);
 /* See handover_inherit. */
 bool volume_inherit_writer(struct volume *vol, const uint32_t *epochs, uint32_t n);
 /* Takes the volume over, or waits or stands by as configured. Requests wait until it is served. */
 void volume_start(struct volume *vol);
 /*
- * Blocks, as a standby that never takes over, until the owner has closed the volume or has been
- * unresponsive for silence_ms, until too few nodes reply, or for 30 s. It uses no port, socket or
- * BPF program that an export on this host may need. An error means that it could not watch.
+ * Watches, as a standby that never takes over, until the owner has closed the volume or has been
+ * unresponsive for silence_ms, until too few nodes reply, or for 30 s. It takes no port, socket or
+ * BPF program from another process's export. It needs a hub and a task. NULL = it cannot watch.
  */
-int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms);
+struct volume *volume_begin_watch(struct loop *loop, const struct volume_config *config,
+				  uint32_t silence_ms);
+/* In each run of the task. False = the watch is over. */
+bool volume_continue_watch(struct volume *vol);
+/* NULL is fine. */
+void volume_end_watch(struct volume *vol);
 /*
  * The one way to close. It starts no more requests, and runs the event loop until every live
  * replica is in sync (engine/coordinator/closing.h). Requests in flight may complete meanwhile; the
@@ -268,6 +279,13 @@ int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms);
 #define VOLUME_STOP_MS	       60000u
 #define VOLUME_STOP_AWAITED_MS 10000u /* if clients or a command wait for the next owner */
 void volume_stop(struct volume *vol, unsigned timeout_ms);
+/*
+ * The same in steps, without the event loop. While volume_is_open(), each turn has volume_step and
+ * volume_continue_stop, and if the volume is still open, volume_send_stopping for volume_send.
+ */
+void volume_begin_stop(struct volume *vol, unsigned timeout_ms);
+void volume_continue_stop(struct volume *vol, bool may_wait);
+uint64_t volume_send_stopping(struct volume *vol);
 void volume_close(struct volume *vol);
 
 /* The steps of a turn, in this order. First, with a hub of its own, messages of nodes. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Waits until a volume is free, without opening it. */
-#include <errno.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "base/time.h"
 #include "volume/private.h"
 
@@ -12,50 +12,46 @@ static void discard_log(void *ctx, bool warning, const struct log_subject *about
 {
 }
 
-static void wake_loop(struct loop_timer *t)
-{
-}
-
-static void watch_owner(struct volume *vol, uint32_t silence_ms)
-{
-	const struct co_standby_config cfg = {.silence_ms = silence_ms, .only_watches = true};
-	enum co_standby_state state = CO_STANDBY_BLIND;
-	struct loop_timer timer = {.fn = wake_loop};
-	uint64_t since_ns = volume_now(vol);
-
-	co_stand_by(vol->co, since_ns, &cfg);
-	while (state != CO_STANDBY_TAKING &&
-	       volume_now(vol) - since_ns <
-		       (state == CO_STANDBY_BLIND ? FIRST_REPLIES_NS : WATCH_NS)) {
-		loop_timer_set(vol->loop, &timer, volume_send(vol));
-		if (loop_receive(vol->loop, !volume_has_work(vol)))
-			break;
-		volume_receive(vol);
-		volume_step(vol);
-		state = co_standby_state(vol->co);
-	}
-	loop_timer_cancel(vol->loop, &timer);
-}
-
-int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms)
+struct volume *volume_begin_watch(struct loop *loop, const struct volume_config *config,
+				  uint32_t silence_ms)
 {
 	static const struct volume_ops ops = {.log = discard_log};
 	struct volume *vol = calloc(1, sizeof(*vol));
 	struct volume_config cfg = *config;
-	struct loop loop;
-	int err = vol ? loop_init_daemon(&loop, 64, 16) : -ENOMEM;
 
-	if (err) {
-		free(vol);
-		return err;
-	}
+	XBD_ASSERT(cfg.hub && cfg.task);
 	cfg.only_watches = true;
-	err = volume_open(vol, &loop, &cfg, &ops, NULL);
-	if (!err)
-		watch_owner(vol, silence_ms);
+	if (!vol || volume_open(vol, loop, &cfg, &ops, NULL)) {
+		volume_end_watch(vol);
+		return NULL;
+	}
+	vol->standby.since_ns = volume_now(vol);
+	co_stand_by(vol->co, volume_now(vol),
+		    &(struct co_standby_config){.silence_ms = silence_ms, .only_watches = true});
+	volume_wake(vol);
+	return vol;
+}
+
+bool volume_continue_watch(struct volume *vol)
+{
+	enum co_standby_state state;
+	uint64_t until, deadline;
+
+	volume_step(vol);
+	state = co_standby_state(vol->co);
+	until = vol->standby.since_ns + (state == CO_STANDBY_BLIND ? FIRST_REPLIES_NS : WATCH_NS);
+	if (state == CO_STANDBY_TAKING || volume_now(vol) >= until)
+		return false;
+	deadline = min_u64(volume_send(vol), until);
+	loop_task_wake_at(vol->task, volume_has_work(vol) ? 0 : deadline);
+	return true;
+}
+
+void volume_end_watch(struct volume *vol)
+{
+	if (!vol)
+		return;
 	volume_halt(vol, false);
 	volume_close(vol);
-	loop_free(&loop);
 	free(vol);
-	return err;
 }

@@ -30,6 +30,6 @@ control_src += files(
     'unlock.c',
     'view.c',
     'view_plan.c',
-    'waiting.c',
+    'waiting.c', 'workers.c',
     'wire_call.c',
 )

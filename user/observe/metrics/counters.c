@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the daemons count, and how long operations take. */
 #include "control/query/daemons.h"
+#include "control/query/workers.h"
 #include "base/json_text.h"
 #include "observe/metrics/parts.h"
 #include "observe/metrics/tables.h"
@@ -11,14 +12,32 @@ const struct labels *labels_of_daemon(struct labels *l, const struct report *r)
 	return l;
 }
 
+/* A worker's counters appear once, under its name. NULL = an earlier report has had them. */
+static const struct labels *label_section(struct labels *l, const struct reports *daemons,
+					  const struct report *r, const char *section)
+{
+	char socket[24];
+
+	if (!daemon_shares_counters(r, section))
+		return labels_of_daemon(l, r);
+	if (daemons_find_sharer(daemons, r, section) != r)
+		return NULL;
+	labels_add(l, NULL, "worker", get_text(r->reply, "worker"));
+	snprintf(socket, sizeof(socket), "%lld", daemon_number(r->reply, "socket"));
+	if (!strcmp(section, "net"))
+		labels_add(l, l, "socket", socket);
+	return l;
+}
+
 static void print_values(struct family *m, const struct reports *daemons, const char *section,
 			 const char *key)
 {
 	FOR_EACH (r, *daemons) {
 		const json_t *v = json_object_get(json_object_get(r->reply, section), key);
+		struct labels l;
 
-		if (v)
-			family_sample(m, "", DAEMON_LABELS(r), (double)json_integer_value(v));
+		if (v && label_section(&l, daemons, r, section))
+			family_sample(m, "", &l, (double)json_integer_value(v));
 	}
 }
 
@@ -43,7 +62,7 @@ struct results {
 
 static void print_results(FILE *f, const struct reports *daemons, const struct results *r)
 {
-	struct labels one;
+	struct labels all, one;
 	struct family m;
 
 	family_begin(&m, f, "counter", r->name, r->help);
@@ -51,10 +70,12 @@ static void print_results(FILE *f, const struct reports *daemons, const struct r
 		const json_t *net = json_object_get(d->reply, "net");
 		const json_t *counts = json_object_get(net, r->key);
 
-		for (const struct counter_row *row = r->rows; counts && row->key; row++) {
+		if (!counts || !label_section(&all, daemons, d, "net"))
+			continue;
+		for (const struct counter_row *row = r->rows; row->key; row++) {
 			const json_t *v = json_object_get(counts, row->key);
 
-			labels_add(&one, DAEMON_LABELS(d), r->label, row->key);
+			labels_add(&one, &all, r->label, row->key);
 			if (v)
 				family_sample(&m, "", &one, (double)json_integer_value(v));
 		}

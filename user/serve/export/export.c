@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The export daemon: startup, loop iteration and shutdown of one volume and its front ends. */
+/* One volume and its front ends: they open, serve and close in the runs of a task. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,14 +7,17 @@
 
 #include "control/admin/json.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "serve/export/private.h"
+#include "serve/export/worker_private.h"
 #include "serve/frontend/nbd/server.h"
 #include "serve/frontend/vhost/server.h"
 #include "sys/io/log.h"
 #include "sys/io/patience.h"
 #include "sys/io/service.h"
 
-#define STOP_MS 5000u /* timeout for requests in flight at shutdown */
+#define STOP_MS	   5000u /* timeout for requests in flight at shutdown */
+#define UNFINISHED "stopped with requests unfinished"
 
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
 	&nbd_frontend, &vhost_frontend, &ublk_frontend};
@@ -31,7 +34,8 @@ static int create_frontends(struct export *x)
 		.conf = volume->maintenance ? NULL : volume->conf,
 		.volume = volume->volume,
 		.name = x->args->export_name ? x->args->export_name : volume->volume,
-		.loop = &x->daemon.loop,
+		.loop = &x->worker->daemon.loop,
+		.task = volume->task,
 		.blk = &x->vol.blk,
 	};
 	for (unsigned i = 0; !err && i < EXPORT_FRONTENDS; i++) {
@@ -47,15 +51,10 @@ static int create_frontends(struct export *x)
 
 static int listen_for_clients(struct export *x)
 {
-	unsigned tries = 0;
-	int err;
+	int err = 0;
 
-	do {
-		err = 0;
-		x->frontend_args.may_retry = tries < PATIENCE_TRIES;
-		FOR_FRONTENDS (f, x)
-			err = err ? err : f->ops->listen(f->state);
-	} while (patience(err, &tries));
+	FOR_FRONTENDS (f, x)
+		err = err ? err : f->ops->listen(f->state);
 	return err;
 }
 
@@ -67,7 +66,11 @@ static void accept_clients(struct export *x)
 	FOR_FRONTENDS (f, x) {
 		f->ops->accept(f->state, uri, sizeof(uri));
 	}
-	log_ready(uri);
+	if (x->worker->cfg.is_for_many)
+		log_print_ready(uri);
+	else
+		log_ready(uri);
+	loop_task_wake(&x->worker->report);
 }
 
 static void handle_acquired(void *ctx)
@@ -85,28 +88,37 @@ static void handle_acquired(void *ctx)
 
 static void log_line(void *ctx, bool warning, const struct log_subject *about, const char *text)
 {
+	struct log_source *before = log_select(((struct export *)ctx)->log);
+
 	log_about(about);
 	if (warning)
 		log_warn("%s", text);
 	else
 		log_info("%s", text);
 	log_about(NULL);
+	log_select(before);
 }
 
-void export_report_wait(struct waiting *w, bool well, const char *text)
+void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text)
 {
 	char status[VOLUME_WHY_MAX];
 
 	if (!text && !w->is_reported)
 		return;
 	waiting_report(w, well, text);
+	if (worker->cfg.is_for_many) {
+		loop_task_wake(&worker->report);
+		return;
+	}
 	snprintf(status, sizeof(status), "STATUS=%s", text ?: "");
 	service_tell(status);
 }
 
 static void report_wait(void *ctx, bool well, const char *text)
 {
-	export_report_wait(&((struct export *)ctx)->waiting, well, text);
+	struct export *x = ctx;
+
+	export_report_wait(x->worker, &x->waiting, well, text);
 }
 
 static unsigned count_clients(struct export *x)
@@ -121,14 +133,18 @@ static unsigned count_clients(struct export *x)
 static void add_status(void *ctx, json_t *reply)
 {
 	struct export *x = ctx;
+	struct log_source *before = log_select(x->log);
 	char backend[DEVICE_BACKEND_MAX];
 
 	export_format_backend(x, backend, sizeof(backend));
 	json_object_set_new(reply, "backend", json_string(backend));
+	if (x->worker->cfg.is_for_many)
+		json_object_set_new(reply, "worker", json_string(x->worker->name));
 	export_add_device_status(x, reply);
 	FOR_FRONTENDS (f, x)
 		f->ops->add_status(f->state, reply);
 	json_object_set_new(reply, "clients", json_integer(count_clients(x)));
+	log_select(before);
 }
 
 static bool is_stalled(void *ctx)
@@ -145,8 +161,14 @@ static void add_stats(void *ctx, json_t *reply)
 {
 	struct latencies whole = {0}, replicas = {0};
 	json_t *latency = admin_json_latency();
+	struct export *x = ctx;
 
-	FOR_FRONTENDS (f, (struct export *)ctx) {
+	/* The volumes of a worker have the same "loop", and those on one socket the same "net". */
+	if (x->worker->cfg.is_for_many)
+		json_object_update_new(reply,
+				       json_pack("{s:s, s:i}", "worker", x->worker->name, "socket",
+						 (int)(x->vol.member.lane - x->vol.hub->lane)));
+	FOR_FRONTENDS (f, x) {
 		const struct blk_stats *stats = f->ops->get_stats(f->state);
 
 		f->ops->add_stats(f->state, reply);
@@ -177,23 +199,8 @@ static json_t *control_frontend(void *ctx, const json_t *req)
 	return reply ?: json_pack("{s:s}", "error", "this export does not support this action");
 }
 
-static void follow_device(struct export *x)
-{
-	if (!x->err && x->vol.co && !x->args->volume.maintenance)
-		export_follow_device(x);
-}
-
-static bool continue_stop(void *ctx)
-{
-	struct export *x = ctx;
-
-	follow_device(x); /* a resync can begin an epoch, which the next export must know */
-	return !x->daemon.hurry;
-}
-
 static const struct volume_ops volume_callbacks = {
 	.log = log_line,
-	.continue_stop = continue_stop,
 	.owned = export_own_epoch,
 	.add_status = add_status,
 	.add_stats = add_stats,
@@ -214,78 +221,38 @@ static bool has_work(struct export *x)
 	return work;
 }
 
-static int export_turn(struct daemon *d, bool may_sleep)
+static uint64_t now_of(const struct export *x)
 {
-	struct export *x = container_of(d, struct export, daemon);
-	/* Receive: messages of nodes and requests of clients go to the coordinator. */
-	int err = loop_receive(&d->loop, may_sleep && !has_work(x));
-
-	volume_receive(&x->vol);
-	/* Step: replies of nodes complete requests, which frees buffers for others. */
-	volume_step(&x->vol);
-	FOR_FRONTENDS (f, x)
-		f->ops->run(f->state);
-	volume_step(&x->vol);
-	x->err = d->stopping || x->vol.snapshot ? x->err : volume_run_standby(&x->vol);
-	if (x->err && !d->stopping) {
-		if (x->vol.why[0])
-			log_warn("%s", x->vol.why);
-		daemon_stop(d);
-	}
-	follow_device(x);
-	/* Send what all of these have for the nodes. */
-	if (volume_is_open(&x->vol))
-		daemon_wake_at(d, volume_send(&x->vol));
-	return err;
+	return daemon_now(&x->worker->daemon);
 }
 
-/* The volume starts last: an export that cannot start must not have fenced another one. */
-static int start_all(struct export *x)
+static void enter_phase(struct export *x, enum export_phase phase)
 {
-	struct volume_config cfg = x->args->volume;
-	int err = daemon_start(&x->daemon, cfg.conf->spin_us);
-
-	if (err)
-		return err;
-	err = export_plan_line(x);
-	if (err)
-		return log_failed(err, cfg.conf->run_dir, ADMIN_PATH_LONG);
-	err = create_frontends(x);
-	if (err)
-		return err;
-	cfg.channels_max = cfg.conf->export.connections_max + VHOST_CLIENTS_MAX + 1; /* and ublk */
-	if (*cfg.conf->export.tcp)
-		cfg.channels_max += NBD_UNIX_RESERVE;
-	err = volume_open(&x->vol, &x->daemon.loop, &cfg, &volume_callbacks, x);
-	if (err) {
-		log_warn("%s", x->vol.why);
-		return err;
-	}
-	err = cfg.maintenance ? 0 : listen_for_clients(x);
-	if (!err && x->args->before_opening)
-		err = x->args->before_opening(x->args->ctx);
-	if (err)
-		return err;
-	if (!cfg.maintenance) {
-		export_adopt_device(x);
-		export_adopt_writers(x);
-	}
-	volume_start(&x->vol);
-	if (cfg.stands_by)
-		accept_clients(x);
-	if (cfg.snapshot)
-		handle_acquired(x);
-	return 0;
+	x->phase = phase;
+	loop_task_wake(x->args->volume.task);
 }
 
-static bool drain_frontends(struct daemon *d)
+/* The first error counts. `why`: NULL = it was just logged. */
+static void note_error(struct export *x, int err, const char *why)
 {
-	struct export *x = container_of(d, struct export, daemon);
-	bool drained = true;
+	if (!err || x->err)
+		return;
+	x->err = err;
+	snprintf(x->why, sizeof(x->why), "%.500s", why ?: x->log->last_warning);
+}
 
-	FOR_FRONTENDS (f, x)
-		drained &= f->ops->drain(f->state);
-	return drained;
+/* Returns when it is due again. */
+static uint64_t follow_device(struct export *x)
+{
+	if (x->err || !x->vol.co || x->args->volume.maintenance)
+		return UINT64_MAX;
+	return export_follow_device(x);
+}
+
+static void begin_sync(struct export *x)
+{
+	volume_begin_stop(&x->vol, x->stop_ms);
+	enter_phase(x, volume_is_open(&x->vol) ? EXPORT_SYNCING : EXPORT_CLOSING);
 }
 
 /* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
@@ -294,56 +261,245 @@ static bool is_stop_awaited(struct export *x)
 	return x->err || x->args->volume.maintenance || (x->accepts && count_clients(x));
 }
 
-static int stop_all(struct export *x)
+static void begin_stop(struct export *x)
 {
-	unsigned timeout_ms = is_stop_awaited(x) ? VOLUME_STOP_AWAITED_MS : VOLUME_STOP_MS;
-	int err = 0;
-
+	x->stop_ms = is_stop_awaited(x) ? VOLUME_STOP_AWAITED_MS : VOLUME_STOP_MS;
+	x->was_fenced = volume_is_fenced(&x->vol);
 	blk_set_limits(&x->vol.blk, &(struct rate_limits){0}); /* they would outlast STOP_MS */
-	if (x->accepts && volume_is_open(&x->vol) && !volume_is_fenced(&x->vol))
-		err = daemon_finish(&x->daemon, drain_frontends, STOP_MS);
-	if (err)
-		log_warn("stopped with requests unfinished");
-	volume_stop(&x->vol, timeout_ms);
-	FOR_FRONTENDS (f, x) {
-		while (f->ops->disconnect && !f->ops->disconnect(f->state))
-			(void)loop_receive(&x->daemon.loop, true);
-		f->ops->destroy(f->state);
+	if (x->accepts && volume_is_open(&x->vol) && !x->was_fenced) {
+		x->due_ns = now_of(x) + STOP_MS * NS_MS;
+		enter_phase(x, EXPORT_DRAINING);
+	} else {
+		begin_sync(x);
 	}
-	volume_close(&x->vol);
-	FOR_FRONTENDS (f, x)
-		free(f->state);
+}
+
+static void fail_start(struct export *x, int err)
+{
+	note_error(x, err, NULL);
+	volume_stop_listening(&x->vol);
+	begin_stop(x);
+}
+
+static int open_parts(struct export *x)
+{
+	struct volume_config cfg = x->args->volume;
+	int err = export_plan_line(x);
+
+	if (err)
+		return log_failed(err, cfg.conf->run_dir, ADMIN_PATH_LONG);
+	err = create_frontends(x);
+	if (err)
+		return err;
+	cfg.channels_max = cfg.conf->export.connections_max + VHOST_CLIENTS_MAX + 1; /* and ublk */
+	if (*cfg.conf->export.tcp)
+		cfg.channels_max += NBD_UNIX_RESERVE;
+	err = volume_open(&x->vol, &x->worker->daemon.loop, &cfg, &volume_callbacks, x);
+	if (err)
+		log_warn("%s", x->vol.why);
 	return err;
 }
 
-int export_run(const struct export_args *args)
+/* -EAGAIN: a socket is in use, perhaps by a process that was just killed. */
+static int open_sockets(struct export *x)
 {
-	struct export *x = calloc(1, sizeof(*x));
-	int err, stop_err;
+	bool may_retry = x->tries++ < PATIENCE_TRIES;
+	int err = volume_listen(&x->vol);
 
-	log_open(LOG_EXPORT, args->volume.volume, args->quiet);
-	if (!x)
-		return log_failed(-ENOMEM, args->volume.volume, NULL);
-	x->daemon.turn = export_turn;
-	x->args = args;
-	x->waiting = (struct waiting){args->volume.conf->run_dir, args->volume.volume};
-	err = start_all(x);
-	if (!err)
-		err = daemon_run(&x->daemon);
-	if (!err)
-		err = x->err;
-	if (!err && volume_is_fenced(&x->vol))
-		err = -XBD_EFENCED;
-	stop_err = stop_all(x);
+	x->frontend_args.may_retry = may_retry;
+	if (err == -XBD_EINUSE || err == -EADDRINUSE)
+		err = may_retry ? -EAGAIN : err;
+	if (err && err != -EAGAIN)
+		log_warn("%s", x->vol.why);
+	if (err || x->args->volume.maintenance)
+		return err;
+	err = listen_for_clients(x);
+	if (err) /* no command may reach a volume that has not started */
+		volume_stop_listening(&x->vol);
+	return err == -EADDRINUSE && may_retry ? -EAGAIN : err;
+}
+
+/* The volume starts last: an export that cannot start must not have fenced another one. */
+static void try_to_start(struct export *x)
+{
+	const struct volume_config *cfg = &x->args->volume;
+	int err = now_of(x) < x->due_ns ? -EAGAIN : open_sockets(x);
+
+	if (err == -EAGAIN && x->tries <= PATIENCE_TRIES) {
+		if (now_of(x) >= x->due_ns)
+			x->due_ns = now_of(x) + PATIENCE_MS * NS_MS;
+		loop_task_wake_at(cfg->task, x->due_ns);
+		return;
+	}
+	if (!err && x->args->before_opening)
+		err = x->args->before_opening(x->args->ctx);
+	if (err) {
+		fail_start(x, err);
+		return;
+	}
+	if (!cfg->maintenance) {
+		export_adopt_device(x);
+		export_adopt_writers(x);
+	}
+	volume_start(&x->vol);
+	if (cfg->stands_by)
+		accept_clients(x);
+	if (cfg->snapshot)
+		handle_acquired(x);
+	worker_lock_memory(x->worker);
+	enter_phase(x, EXPORT_SERVING);
+}
+
+static void start_export(struct export *x)
+{
+	int err = x->phase == EXPORT_NEW ? open_parts(x) : 0;
+
+	x->phase = EXPORT_LISTENING;
+	if (err)
+		fail_start(x, err);
+	else
+		try_to_start(x);
+}
+
+/* Replies of nodes complete requests, which frees buffers for others. */
+static void move_requests(struct export *x)
+{
+	volume_step(&x->vol);
+	FOR_FRONTENDS (f, x)
+		f->ops->run(f->state);
+	volume_step(&x->vol);
+}
+
+static void send_and_wait(struct export *x, uint64_t until)
+{
+	uint64_t deadline = min_u64(follow_device(x), until);
+
+	deadline = min_u64(deadline, volume_send(&x->vol));
+	if (has_work(x))
+		loop_task_wake(x->vol.task);
+	else
+		loop_task_wake_at(x->vol.task, deadline);
+}
+
+static void serve_clients(struct export *x)
+{
+	int err;
+
+	move_requests(x);
+	err = x->vol.snapshot ? 0 : volume_run_standby(&x->vol);
+	if (!err) {
+		send_and_wait(x, UINT64_MAX);
+		return;
+	}
+	if (x->vol.why[0])
+		log_warn("%s", x->vol.why);
+	note_error(x, err, x->vol.why[0] ? x->vol.why : xbd_strerror(err));
+	begin_stop(x);
+}
+
+static void drain_clients(struct export *x)
+{
+	bool drained = true;
+
+	move_requests(x);
+	FOR_FRONTENDS (f, x)
+		drained &= f->ops->drain(f->state);
+	if (!drained && !x->worker->daemon.hurry && now_of(x) < x->due_ns) {
+		send_and_wait(x, x->due_ns);
+		return;
+	}
+	x->is_unfinished = !drained;
+	if (!drained)
+		log_warn(UNFINISHED);
+	begin_sync(x);
+}
+
+static void sync_replicas(struct export *x)
+{
+	volume_step(&x->vol);
+	(void)follow_device(x); /* a resync can begin an epoch, which the next export must know */
+	volume_continue_stop(&x->vol, !x->is_unfinished && !x->worker->daemon.hurry);
+	if (volume_is_open(&x->vol))
+		loop_task_wake_at(x->vol.task, volume_send_stopping(&x->vol));
+	else
+		enter_phase(x, EXPORT_CLOSING);
+}
+
+/* False = not yet. */
+static bool close_export(struct export *x)
+{
+	bool is_done = true;
+
+	x->frontend_args.process_continues = worker_outlives_volume(x->worker);
+	FOR_FRONTENDS (f, x)
+		is_done &= !f->ops->disconnect || f->ops->disconnect(f->state);
+	if (!is_done)
+		return false;
+	FOR_FRONTENDS (f, x)
+		f->ops->destroy(f->state);
+	volume_close(&x->vol);
+	FOR_FRONTENDS (f, x)
+		free(f->state);
+	note_error(x, x->was_fenced ? -XBD_EFENCED : 0, xbd_strerror(-XBD_EFENCED));
 	report_wait(x, true, NULL);
 	export_prune_writers(x);
 	if (x->line.id)
-		export_leave_device(x, err == -XBD_EFENCED || err == -EIDRM);
-	daemon_free(&x->daemon);
-	export_wait_for_unmaps();
-	free(x);
-	err = err ? err : stop_err;
-	if (!err)
+		export_leave_device(x, x->err == -XBD_EFENCED || x->err == -EIDRM);
+	note_error(x, x->is_unfinished ? -ETIMEDOUT : 0, UNFINISHED);
+	if (!x->err)
 		log_info("stopped");
-	return err;
+	return true;
+}
+
+bool export_step(struct export *x)
+{
+	if (x->is_stopping && x->phase <= EXPORT_SERVING)
+		begin_stop(x);
+	switch (x->phase) {
+	case EXPORT_NEW:
+	case EXPORT_LISTENING:
+		start_export(x);
+		break;
+	case EXPORT_SERVING:
+		serve_clients(x);
+		break;
+	case EXPORT_DRAINING:
+		drain_clients(x);
+		break;
+	case EXPORT_SYNCING:
+		sync_replicas(x);
+		break;
+	case EXPORT_CLOSING:
+		return close_export(x);
+	}
+	return false;
+}
+
+struct export *export_new(struct worker *w, const struct export_args *args, struct log_source *log)
+{
+	struct export *x = calloc(1, sizeof(*x));
+
+	XBD_ASSERT(args->volume.task && args->volume.hub == &w->hub);
+	if (!x)
+		return NULL;
+	x->worker = w;
+	x->args = args;
+	x->log = log;
+	x->waiting = (struct waiting){args->volume.conf->run_dir, args->volume.volume};
+	enter_phase(x, EXPORT_NEW);
+	return x;
+}
+
+void export_stop(struct export *x)
+{
+	x->is_stopping = true;
+	loop_task_wake(x->args->volume.task);
+}
+
+bool export_needs_process(const struct export *x)
+{
+	for (unsigned i = 0; i < x->nfrontends; i++)
+		if (x->frontends[i].ops == &ublk_frontend)
+			return ublk_frontend.count_clients(x->frontends[i].state);
+	return false;
 }

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The daemon that exports one volume through a table of front ends, on one event loop. The caller
- * has read the metadata.
+ * The export of one volume through a table of front ends. The caller has read the metadata.
  *
- *   export     startup, loop iteration and shutdown
+ *   worker     the process, with any number of volumes; worker_admin: its control socket
+ *   worker_volume   a volume waits for its turn, and starts over; look_up: reads its metadata
+ *   export     a volume opens, serves and closes, in steps that never block
  *   frontend   the interface of a front end
  *   nbd, vhost, ublk   the front ends; client_access: which clients they accept
  *   mapped     the block device that `xbd map` created
@@ -32,9 +33,5 @@ struct export_args {
  * opened the volume since volume.free_epoch).
  */
 int export_run(const struct export_args *args);
-
-/* As waiting_report(), and also to systemd. */
-struct waiting;
-void export_report_wait(struct waiting *w, bool well, const char *text);
 
 #endif

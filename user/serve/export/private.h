@@ -9,7 +9,7 @@
 #include "serve/export/export.h"
 #include "serve/export/frontend.h"
 #include "serve/frontend/nbd/server.h"
-#include "sys/io/daemon.h"
+#include "sys/io/log.h"
 
 #define EXPORT_URI_MAX	 1024
 #define EXPORT_FRONTENDS 3
@@ -19,9 +19,27 @@ struct frontend {
 	void *state;
 };
 
+enum export_phase {
+	EXPORT_NEW,
+	EXPORT_LISTENING, /* a predecessor may still have its sockets */
+	EXPORT_SERVING,
+	EXPORT_DRAINING, /* requests in flight end */
+	EXPORT_SYNCING,	 /* lagging replicas catch up */
+	EXPORT_CLOSING,	 /* the kernel finishes with the connections */
+};
+
+struct worker;
+
 struct export
 {
-	struct daemon daemon;
+	enum export_phase phase;
+	bool is_stopping;
+	bool was_fenced, is_unfinished; /* when it stopped */
+	unsigned stop_ms;		/* for lagging replicas */
+	unsigned tries;			/* to listen */
+	uint64_t due_ns;		/* of the next try, or the end of draining */
+	struct worker *worker;
+	struct log_source *log;
 	const struct export_args *args;
 	struct volume vol;
 	struct frontend_args frontend_args;
@@ -32,7 +50,8 @@ struct export
 	char line_path[ADMIN_PATH_MAX];
 	struct line line;	  /* this host's writer generation */
 	uint64_t mapped_until_ns; /* caches a positive export_is_mapped */
-	int err;		  /* why the process exits */
+	int err;		  /* why it ends */
+	char why[512];		  /* ... as one line */
 	uint64_t saved_epochs;	  /* vol.epochs_served when `served` was written */
 	uint64_t device_check_ns; /* when to check again that the device still waits */
 	char stale_backend[DEVICE_BACKEND_MAX]; /* of a device that can never resume */
@@ -44,6 +63,25 @@ static inline struct export *export_of(const struct frontend_args *args)
 {
 	return container_of((struct frontend_args *)args, struct export, frontend_args);
 }
+
+/* For callbacks of the loop, which run outside the volume's task. */
+#define export_warn(x, ...)                                                                        \
+	do {                                                                                       \
+		struct log_source *before_ = log_select((x)->log);                                 \
+                                                                                                   \
+		log_warn(__VA_ARGS__);                                                             \
+		log_select(before_);                                                               \
+	} while (0)
+
+/* export.c. It runs in args->volume.task. NULL = out of memory. */
+struct export *export_new(struct worker *w, const struct export_args *args, struct log_source *log);
+/* One run of the task. True: it has closed, x->err is as from export_run(), and free() follows. */
+bool export_step(struct export *x);
+void export_stop(struct export *x);
+/* It has a ublk device, which only the end of the process can pass on to the next export. */
+bool export_needs_process(const struct export *x);
+/* As waiting_report(), and also to the service manager. */
+void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text);
 
 /* When a client could last write. Later releases must be able to read it. */
 struct writer_record {

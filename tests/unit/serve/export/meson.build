@@ -35,3 +35,5 @@ foreach name : ['streams_copy_snapshots', 'streams_resume_or_are_refused', 'copi
 endforeach
 test('export-a_stopping_export_delivers_its_results', find_program('a_stopping_export_delivers_its_results'),
     args: [xbd, xbdd], suite: 'unit', timeout: 60)
+test('export-a_worker_serves_many_volumes', find_program('a_worker_serves_many_volumes'), args: [xbd, xbdd],
+    suite: 'unit', timeout: 120)

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Shared by the files of the worker. */
+#ifndef XBD_EXPORT_WORKER_PRIVATE_H
+#define XBD_EXPORT_WORKER_PRIVATE_H
+
+#include "control/query/waiting.h"
+#include "serve/export/export.h"
+#include "serve/export/look_up.h"
+#include "serve/export/worker.h"
+#include "sys/io/daemon.h"
+
+struct worker {
+	struct daemon daemon;
+	struct loop_tasks tasks;
+	struct hub hub;
+	unsigned signals; /* that the volumes know of */
+	struct worker_config cfg;
+	char name[XBD_NAME_MAX + 1];
+	struct list volumes;
+	struct list abandoned; /* removed ones whose look-up still runs */
+	unsigned nvolumes;
+	unsigned nactive; /* those that have not failed */
+	struct look_ups look_ups;
+	struct admin *admin;
+	struct loop_task report; /* to the service manager */
+	bool is_ready, has_locked_memory;
+	int result;
+};
+
+enum worker_phase { PHASE_LOOKING_UP, PHASE_WAITING, PHASE_OPEN, PHASE_FAILED, PHASE_ABANDONED };
+
+struct worker_volume {
+	struct loop_task task;
+	enum worker_phase phase;
+	struct export *export; /* PHASE_OPEN */
+	struct worker *worker;
+	struct list_node link;
+	struct worker_request request;
+	char label[XBD_NAME_MAX + 1]; /* its name in paths and in the log */
+	bool is_stopping;
+	bool is_optional; /* a failure is only for the command that has added it */
+	bool is_given;	  /* `args` come from export_run, and nothing is looked up */
+	struct export_args args;
+
+	struct volume *watcher; /* PHASE_WAITING; NULL = it waits for retry_at */
+	uint64_t retry_at;
+	struct waiting waiting;
+	struct lock_holder *notice;
+	char why[CLUSTER_WHY_MAX];	   /* it waits, or has failed */
+	uint32_t notes[LOOK_UP_NOTES_MAX]; /* checksums of those in the log */
+
+	struct log_source log;
+	struct xbd_conf conf; /* with its own socket paths */
+	struct look_up look_up;
+	char name[];
+};
+
+#define FOR_WORKER_VOLUMES(v, w) LIST_FOR_EACH (struct worker_volume, v, &(w)->volumes, link)
+
+/* What "xbd worker list" shows: X(name, word) */
+#define WORKER_STATES(X)                                                                           \
+	X(STARTING, "starting")                                                                    \
+	X(WAITING, "waiting")                                                                      \
+	X(STANDBY, "standby")                                                                      \
+	X(READY, "ready")                                                                          \
+	X(FENCED, "fenced")                                                                        \
+	X(STOPPING, "stopping")                                                                    \
+	X(FAILED, "failed")
+
+enum worker_state {
+#define X(name, word) WORKER_##name,
+	WORKER_STATES(X)
+#undef X
+		WORKER_STATE_END
+};
+
+/* worker.c */
+struct worker_volume *worker_find(const struct worker *w, const char *name);
+/* A volume has opened. */
+void worker_lock_memory(struct worker *w);
+/* Will the process still run after this volume has closed? */
+bool worker_outlives_volume(const struct worker *w);
+
+/* worker_volume.c */
+/* `given` may be NULL. NULL = out of memory. */
+struct worker_volume *worker_volume_new(struct worker *w, const struct worker_request *r,
+					const struct export_args *given);
+void worker_volume_stop(struct worker_volume *v);
+enum worker_state worker_volume_state(const struct worker_volume *v);
+/* Only one that has failed, or is abandoned and has no thread. */
+void worker_volume_free(struct worker_volume *v);
+
+/* worker_admin.c. An error is logged. */
+int worker_listen(struct worker *w);
+
+#endif

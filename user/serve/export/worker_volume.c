@@ -1,0 +1,377 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The life of one volume in a worker: it is looked up, waits, is exported, and may start over. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crc32c.h"
+#include "base/guard.h"
+#include "base/time.h"
+#include "control/query/look_up.h"
+#include "serve/export/private.h"
+#include "serve/export/worker_private.h"
+#include "volume/notice.h"
+
+#define RETRY_NS NS_S
+
+static bool is_alone(const struct worker_volume *v)
+{
+	return !v->worker->cfg.is_for_many;
+}
+
+static void set_phase(struct worker_volume *v, enum worker_phase phase)
+{
+	v->phase = phase;
+	if (is_alone(v))
+		loop_signals_block(phase != PHASE_LOOKING_UP && phase != PHASE_WAITING);
+}
+
+static void end_wait(struct worker_volume *v)
+{
+	volume_end_watch(v->watcher);
+	v->watcher = NULL;
+	export_report_wait(v->worker, &v->waiting, true, NULL);
+	lock_holder_free(v->notice);
+	v->notice = NULL;
+	v->why[0] = 0;
+}
+
+void worker_volume_free(struct worker_volume *v)
+{
+	XBD_ASSERT(v->phase == PHASE_FAILED || v->phase == PHASE_ABANDONED);
+	if (v->phase == PHASE_FAILED)
+		v->worker->nvolumes--;
+	loop_task_wake(&v->worker->report);
+	list_remove(&v->link);
+	loop_task_cancel(&v->task);
+	look_up_free(&v->look_up);
+	free(v);
+}
+
+/* A failure stays in the list, with its cause. Other volumes are freed by their next run. */
+static void end_volume(struct worker_volume *v, int err)
+{
+	struct worker *w = v->worker;
+	bool has_failed = err && err != -EIDRM && err != -EMEDIUMTYPE;
+
+	if (is_alone(v) || (has_failed && !v->is_optional))
+		w->result = err;
+	w->nactive--;
+	loop_task_wake(&w->report);
+	loop_task_cancel(&v->task);
+	if (has_failed) {
+		v->phase = PHASE_FAILED;
+		look_up_free(&v->look_up);
+		return;
+	}
+	v->phase = PHASE_ABANDONED;
+	w->nvolumes--;
+	list_remove(&v->link);
+	list_append(&w->abandoned, &v->link);
+	loop_task_wake(&v->task);
+}
+
+/* An export that a host starts by itself waits: the volume may have moved while it was down. */
+static void begin_look_up(struct worker_volume *v, unsigned timeout_ms)
+{
+	const struct worker_request *r = &v->request;
+	struct look_up *l = &v->look_up;
+
+	l->opening = (struct volume_opening){r->name, r->waits ? OPENER_WAITING : OPENER_IF_FREE,
+					     timeout_ms, .with_older = true};
+	if (l->stands_by || r->takes_over || (r->declares_lost && !r->waits))
+		l->opening.opener = OPENER_FORCED;
+	set_phase(v, PHASE_LOOKING_UP);
+	look_up_begin(l, false);
+}
+
+/* A note that each attempt repeats is logged once. */
+static void log_note(struct worker_volume *v, const char *text)
+{
+	uint32_t sum = crc32c(0, text, strlen(text));
+
+	for (unsigned i = 0; i < LOOK_UP_NOTES_MAX && v->notes[i] != sum; i++) {
+		if (v->notes[i])
+			continue;
+		v->notes[i] = sum;
+		log_warn("%s", text);
+		return;
+	}
+}
+
+static void report_notes(struct worker_volume *v)
+{
+	char **notes = v->look_up.notes;
+
+	for (unsigned i = 0; i < LOOK_UP_NOTES_MAX && notes[i]; i++) {
+		if (is_alone(v) && !v->request.waits)
+			v->request.hooks->note(v->request.ctx, notes[i]);
+		else
+			log_note(v, notes[i]);
+		free(notes[i]);
+		notes[i] = NULL;
+	}
+}
+
+static void report_wait(struct worker_volume *v, bool is_normal, const char *why)
+{
+	char text[CLUSTER_WHY_MAX + 16];
+
+	memcpy(v->why, why, sizeof(v->why));
+	/* first, so that status agrees with a log line as soon as that appears */
+	export_report_wait(v->worker, &v->waiting, is_normal, why);
+	notice_set_waiting(&v->notice, &v->conf, v->name, is_normal ? NULL : why);
+	snprintf(text, sizeof(text), "%s: waiting", why);
+	if (v->request.waits)
+		log_info("%s", why);
+	else if (is_alone(v))
+		v->request.hooks->note(v->request.ctx, text);
+	else
+		log_warn("%s", text);
+}
+
+static struct volume_config make_config(struct worker_volume *v)
+{
+	struct volume_config cfg = volume_plan_config(&v->look_up.plan, &v->conf);
+
+	cfg.hub = &v->worker->hub;
+	cfg.task = &v->task;
+	return cfg;
+}
+
+static void begin_wait(struct worker_volume *v)
+{
+	struct look_up *l = &v->look_up;
+	bool is_owned = l->plan.shards && (l->err == -EBUSY || l->err == -XBD_EINUSE);
+	struct volume_config cfg = make_config(v);
+
+	if (is_owned)
+		cluster_fail(&l->cl, l->err, "another %s uses volume %s: waiting until it stops",
+			     l->err == -EBUSY ? "host" : "process", cfg.volume);
+	if (strcmp(v->why, l->cl.why))
+		report_wait(v, is_owned || l->err == -EMEDIUMTYPE, l->cl.why);
+	if (is_owned && l->err == -EBUSY)
+		v->watcher =
+			volume_begin_watch(&v->worker->daemon.loop, &cfg, TAKE_OVER_SILENCE_MS);
+	v->retry_at = daemon_now(&v->worker->daemon) + RETRY_NS;
+	set_phase(v, PHASE_WAITING);
+	loop_task_wake(&v->task);
+}
+
+static void continue_wait(struct worker_volume *v)
+{
+	if (v->watcher && volume_continue_watch(v->watcher))
+		return;
+	if (!v->watcher && daemon_now(&v->worker->daemon) < v->retry_at) {
+		loop_task_wake_at(&v->task, v->retry_at);
+		return;
+	}
+	set_phase(v, PHASE_LOOKING_UP);
+	/* An owner that has gone makes this as urgent as a first attempt. */
+	look_up_begin(&v->look_up, !v->watcher);
+	volume_end_watch(v->watcher);
+	v->watcher = NULL;
+}
+
+static void refuse(struct worker_volume *v, int err, const char *why)
+{
+	snprintf(v->why, sizeof(v->why), "%s", why);
+	if (is_alone(v))
+		v->request.hooks->refuse(v->request.ctx, err, why);
+	else
+		log_warn("%s", why);
+	end_volume(v, -ECANCELED);
+}
+
+static void open_export(struct worker_volume *v)
+{
+	set_phase(v, PHASE_OPEN);
+	v->export = export_new(v->worker, &v->args, &v->log);
+	if (!v->export)
+		end_volume(v,
+			   SET_WHY(v->why, log_failed(-ENOMEM, v->label, NULL), "out of memory"));
+}
+
+static void plan_export(struct worker_volume *v)
+{
+	const struct worker_request *r = &v->request;
+	const struct look_up *l = &v->look_up;
+	bool yields = l->opening.opener == OPENER_WAITING && !r->declares_lost;
+	struct volume_config *cfg = &v->args.volume;
+
+	v->args = (struct export_args){
+		.volume = make_config(v),
+		.export_name = r->export_name ?: r->name,
+		.ctx = r->ctx,
+		.before_opening = r->hooks ? r->hooks->before_opening : NULL,
+	};
+	cfg->stands_by = l->stands_by;
+	cfg->free_epoch = GUARD(WAITING_YIELDS, yields ? l->opening.epoch : 0);
+	cfg->read_only |= r->read_only;
+	if (r->waits && !r->stands_by)
+		cfg->silence_ms = TAKE_OVER_SILENCE_MS;
+	if (r->declares_lost) /* holds once: a standby looks the volume up again */
+		cfg->digest = 0;
+}
+
+static void finish_look_up(struct worker_volume *v)
+{
+	const struct worker_request *r = &v->request;
+	struct look_up *l = &v->look_up;
+
+	report_notes(v);
+	if (l->is_worth_waiting) {
+		begin_wait(v);
+		return;
+	}
+	end_wait(v);
+	if (l->err == -EBUSY && l->opening.is_admitted)
+		cluster_fail(&l->cl, l->err,
+			     "another host serves volume %s: add --standby to follow it, or "
+			     "--take-over to fence it",
+			     r->name);
+	if (l->err) {
+		refuse(v, l->err, l->cl.why);
+	} else if (r->hooks && r->hooks->prepare(r->ctx, &l->plan)) {
+		end_volume(v, -ECANCELED);
+	} else {
+		plan_export(v);
+		open_export(v);
+	}
+}
+
+static void finish_export(struct worker_volume *v)
+{
+	unsigned timeout_ms = v->look_up.opening.timeout_ms;
+	bool may_restart = !v->is_given && !v->is_stopping;
+	int err = v->export->err;
+
+	v->is_optional &= !v->export->accepts;
+	if (err)
+		snprintf(v->why, sizeof(v->why), "%s", v->export->why);
+	free(v->export);
+	v->export = NULL;
+	/* No request has run, and the nodes answer by now. */
+	if (err == -XBD_ESTALE && timeout_ms == LOOK_UP_QUICK_MS) {
+		timeout_ms = LOOK_UP_PATIENT_MS;
+		err = -ERESTART;
+	}
+	/* Waiting exports on several hosts find the volume free at the same time. */
+	if (err == -ERESTART && may_restart) {
+		v->why[0] = 0;
+		begin_look_up(v, timeout_ms);
+	} else {
+		end_volume(v, err == -ERESTART && v->is_stopping ? 0 : err);
+	}
+}
+
+static void give_up(struct worker_volume *v)
+{
+	(void)look_up_cancel(&v->look_up);
+	end_wait(v);
+	log_info("stopped");
+	end_volume(v, 0);
+}
+
+static void run_volume(struct loop_task *t)
+{
+	struct worker_volume *v = container_of(t, struct worker_volume, task);
+
+	log_select(&v->log);
+	if (v->phase == PHASE_OPEN) {
+		if (export_step(v->export))
+			finish_export(v);
+	} else if (v->phase == PHASE_ABANDONED) {
+		if (look_up_poll(&v->look_up))
+			worker_volume_free(v);
+	} else if (v->is_stopping) {
+		give_up(v);
+	} else if (v->phase == PHASE_WAITING) {
+		continue_wait(v);
+	} else if (look_up_poll(&v->look_up)) {
+		finish_look_up(v);
+	}
+	log_select(NULL);
+}
+
+void worker_volume_stop(struct worker_volume *v)
+{
+	XBD_ASSERT(v->phase != PHASE_FAILED && v->phase != PHASE_ABANDONED);
+	v->is_stopping = true;
+	if (v->export)
+		export_stop(v->export);
+	loop_task_wake(&v->task);
+}
+
+enum worker_state worker_volume_state(const struct worker_volume *v)
+{
+	const struct export *x = v->export;
+
+	if (v->phase == PHASE_FAILED)
+		return WORKER_FAILED;
+	if (v->is_stopping || (x && x->accepts && x->phase != EXPORT_SERVING))
+		return WORKER_STOPPING;
+	if (!x || !x->accepts)
+		return v->why[0] ? WORKER_WAITING : WORKER_STARTING;
+	if (volume_is_fenced(&x->vol))
+		return WORKER_FENCED;
+	return x->vol.cfg->stands_by ? WORKER_STANDBY : WORKER_READY;
+}
+
+/* A directory stands for a socket in it. A path that is cut here is too long for a socket. */
+static void name_socket(char path[CONF_PATH_MAX], const char *label, const char *suffix)
+{
+	size_t len = strlen(path);
+
+	if (len && path[len - 1] == '/')
+		snprintf(path + len, CONF_PATH_MAX - len, "%s.%s", label, suffix);
+}
+
+static void init_look_up(struct worker_volume *v)
+{
+	struct look_up *l = &v->look_up;
+
+	l->all = &v->worker->look_ups;
+	l->task = &v->task;
+	l->cl.conf = &v->conf;
+	l->cl.command = "export";
+	l->waits = v->request.waits;
+	l->stands_by = v->request.stands_by;
+	l->declares_lost = v->request.declares_lost;
+	/* The unit of a deleted volume must not block the boot: it fails and retries. */
+	l->needs_record = is_alone(v) && getenv("NOTIFY_SOCKET");
+}
+
+struct worker_volume *worker_volume_new(struct worker *w, const struct worker_request *r,
+					const struct export_args *given)
+{
+	struct worker_volume *v = calloc(1, sizeof(*v) + strlen(r->name) + 1);
+
+	if (!v)
+		return NULL;
+	v->worker = w;
+	v->request = *r;
+	v->request.name = memcpy(v->name, r->name, strlen(r->name) + 1);
+	view_plan_label(r->name, v->label);
+	v->log.name = v->label;
+	v->conf = *w->cfg.conf;
+	name_socket(v->conf.export.unix_socket, v->label, "nbd");
+	name_socket(v->conf.export.vhost_user, v->label, "vhost");
+	v->waiting = (struct waiting){v->conf.run_dir, v->label};
+	loop_task_init(&v->task, &w->tasks, run_volume);
+	init_look_up(v);
+	list_append(&w->volumes, &v->link);
+	w->nvolumes++;
+	w->nactive++;
+	loop_task_wake(&w->report);
+	v->is_given = given;
+	if (!given) {
+		begin_look_up(v, LOOK_UP_QUICK_MS);
+		return v;
+	}
+	v->args = *given;
+	v->args.volume.hub = &w->hub;
+	v->args.volume.task = &v->task;
+	open_export(v);
+	return v;
+}

@@ -13,6 +13,7 @@
 
 #include "control/admin/keys.h"
 #include "base/list.h"
+#include "engine/block/device.h"
 #include "sys/io/loop_call.h"
 #include "sys/net/net.h"
 
@@ -50,6 +51,7 @@ struct hub {
 	unsigned nlanes; /* no higher one is open */
 	struct hub_lane lane[HUB_LANES];
 	struct list senders; /* volumes that have run since the last flush */
+	struct blk_group blocks;
 
 	/* The threads for the metadata. Each starts when it is first needed. */
 	struct loop_calls calls;

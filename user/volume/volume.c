@@ -248,6 +248,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 		.direct_reads = cfg->conf->export.on_no_quorum != CONF_IO_ERROR,
 		.channels_max = cfg->channels_max,
 		.mem_bytes = cfg->buffer_bytes,
+		.group = cfg->hub && cfg->hub->is_for_many ? &cfg->hub->blocks : NULL,
 		.pages = &system_pages,
 		.now_ns = &loop->now_ns,
 		.submit = volume_submit,
@@ -417,6 +418,7 @@ uint64_t volume_send(struct volume *vol)
 		if (!list_is_linked(&vol->member.sender_link))
 			list_append(&vol->hub->senders, &vol->member.sender_link);
 	}
+	blk_end_turn(&vol->blk);
 	if (vol->hub == &vol->own_hub)
 		deadline = min_u64(deadline, hub_flush(vol->hub));
 	return min_u64(deadline, vol->snapshot ? find_snapshot_deadline(vol) : find_deadline(vol));

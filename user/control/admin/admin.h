@@ -88,6 +88,8 @@ struct admin_question {
  */
 void admin_ask(struct admin_question *q, unsigned n, unsigned timeout_ms);
 
+/* Client: 0 if a daemon serves `path`, or an error as of admin_pid. Never waits. */
+int admin_probe(const char *path);
 /* Client: process id of the daemon that serves `path`, or negative errno. */
 int admin_pid(const char *path);
 

@@ -61,6 +61,16 @@ static int connect_patiently(const char *path)
 	return fd == -EAGAIN ? -ETIMEDOUT : fd;
 }
 
+int admin_probe(const char *path)
+{
+	int fd = connect_socket(path);
+
+	if (fd < 0)
+		return fd == -EAGAIN ? 0 : fd;
+	close(fd);
+	return 0;
+}
+
 int admin_pid(const char *path)
 {
 	int fd = connect_patiently(path), err;

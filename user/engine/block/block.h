@@ -107,6 +107,8 @@ struct blk_channel_ops {
 	enum blk_presence (*probe)(struct blk_channel *ch);
 	/* The channel's first change is about to go to the volume. May be NULL. */
 	void (*begin_writing)(struct blk_channel *ch);
+	/* The volume has been idle for some seconds: time for blk_discard. May be NULL. */
+	void (*trim)(struct blk_channel *ch);
 };
 
 /* A client's IP address. Zero = this host. */
@@ -141,7 +143,7 @@ struct blk_channel {
 	const struct blk_channel_ops *ops;
 	struct blk_stats *stats;
 	struct blk_share share;
-	struct list_node link, ready_link;
+	struct list_node link, ready_link, yield_link;
 	struct list queue;   /* requests of blk_submit that have parts to issue */
 	struct list queries; /* EXTENTS requests: they keep buffers, so only the first runs */
 	struct list held;    /* parts */
@@ -167,6 +169,12 @@ uint32_t blk_sector_size(const struct blk *b);
 const char *blk_older_name(const struct blk *b, uint32_t older);
 /* Another host owns the volume, or is about to. */
 bool blk_is_holding(const struct blk *b);
+/* Other volumes of the event loop are busy, so an iteration should move little data. */
+bool blk_takes_turns(const struct blk *b);
+/* The block layer's share of a loop iteration is due. */
+bool blk_has_work(const struct blk *b);
+/* Returns the pages of a front end's unused memory to the system. Its content is then undefined. */
+void blk_discard(const struct blk *b, void *at, size_t bytes);
 
 /* stats may be NULL. */
 void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_channel_ops *ops,
@@ -186,6 +194,12 @@ void blk_channel_recheck(struct blk_channel *ch);
 void blk_channel_adopt_writer(struct blk_channel *ch, bool is_old);
 /* Requires that no part is outstanding, or that the volume is stopped. Idempotent. */
 void blk_channel_close(struct blk_channel *ch);
+
+/* It gets no part in this loop iteration, although buffers may be free. `wake` follows. */
+static inline bool blk_channel_has_yielded(const struct blk_channel *ch)
+{
+	return list_is_linked(&ch->yield_link);
+}
 
 /* 0, -EROFS, -ERANGE (beyond the end) or -EINVAL (EXTENTS of nothing). */
 int blk_check(const struct blk_channel *ch, const struct blk_request *req);

@@ -21,6 +21,7 @@ int blk_init(struct blk *b, const struct blk_config *cfg)
 	list_init(&b->ready);
 	list_init(&b->limiter.delayed);
 	list_init(&b->run);
+	blk_turns_init(b);
 	if (cfg->mem_bytes || mem < MEM_DEFAULT)
 		mem = cfg->mem_bytes ? cfg->mem_bytes : MEM_DEFAULT;
 	return blk_pool_init(&b->pool, cfg->pages, mem, cfg->channels_max);
@@ -54,6 +55,11 @@ uint32_t blk_sector_size(const struct blk *b)
 const char *blk_older_name(const struct blk *b, uint32_t older)
 {
 	return b->cfg.older_name ? b->cfg.older_name(b->cfg.ctx, older) : NULL;
+}
+
+void blk_discard(const struct blk *b, void *at, size_t bytes)
+{
+	b->cfg.pages->discard(at, bytes);
 }
 
 void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_channel_ops *ops,
@@ -97,7 +103,7 @@ uint64_t blk_channel_resize(struct blk_channel *ch)
 
 void blk_channel_close(struct blk_channel *ch)
 {
-	struct list_node *links[] = {&ch->link, &ch->ready_link, &ch->share.link};
+	struct list_node *links[] = {&ch->link, &ch->ready_link, &ch->yield_link, &ch->share.link};
 
 	for (size_t i = 0; i < sizeof(links) / sizeof(links[0]); i++)
 		if (list_is_linked(links[i]))
@@ -207,6 +213,16 @@ static void run_channel(struct blk_channel *ch)
 		ch->blk->retry_at = min_u64(ch->blk->retry_at, next_probe_ns(ch));
 }
 
+static void trim_memory(struct blk *b)
+{
+	blk_pool_trim(&b->pool);
+	if (b->pool.touched_bytes)
+		return;
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		if (ch->ops->trim)
+			ch->ops->trim(ch);
+}
+
 static void run_timers(struct blk *b, uint64_t now_ns)
 {
 	if (now_ns >= b->retry_at) {
@@ -218,7 +234,7 @@ static void run_timers(struct blk *b, uint64_t now_ns)
 	}
 	if (now_ns >= b->trim_at) {
 		b->trim_at = UINT64_MAX;
-		blk_pool_trim(&b->pool);
+		trim_memory(b);
 	}
 }
 
@@ -227,13 +243,8 @@ static void wake_waiters(struct blk *b)
 	struct blk_share *share;
 
 	b->pool.freed = false;
-	while ((share = blk_pool_next_waiter(&b->pool))) {
-		struct blk_channel *ch = container_of(share, struct blk_channel, share);
-
-		blk_schedule(ch);
-		if (ch->ops->wake)
-			ch->ops->wake(ch);
-	}
+	while ((share = blk_pool_next_waiter(&b->pool)))
+		blk_wake_channel(container_of(share, struct blk_channel, share));
 }
 
 void blk_run(struct blk *b)
@@ -294,9 +305,14 @@ uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns)
 	return now_ns - since;
 }
 
+bool blk_has_work(const struct blk *b)
+{
+	return b->pool.freed || !list_is_empty(&b->ready) || blk_merge_is_due(b);
+}
+
 uint64_t blk_deadline(const struct blk *b)
 {
-	if (b->pool.freed || !list_is_empty(&b->ready) || blk_merge_is_due(b))
+	if (blk_has_work(b))
 		return 0;
 	return min_u64(min_u64(b->retry_at, b->trim_at), blk_limit_deadline(b));
 }

@@ -6,14 +6,21 @@
 #include "base/rate_limits.h"
 #include "engine/block/block.h"
 
+/* Shared by the volumes of one event loop, and zeroed at first. See turns.c. */
+struct blk_group {
+	const void *last; /* the block layer that has last issued a part; may have been freed */
+	uint64_t shared_until;
+};
+
 struct blk_config {
 	uint64_t size; /* bytes; the volume may raise it later */
 	uint32_t sector_size;
 	bool read_only;
 	/* The volume never touches the buffer of a completed read, so it may be the client's. */
 	bool direct_reads;
-	uint32_t channels_max; /* one buffer is reserved for each */
-	size_t mem_bytes;      /* limit for buffers; 0 = 96 MiB, or more for many channels */
+	uint32_t channels_max;	 /* one buffer is reserved for each */
+	size_t mem_bytes;	 /* limit for buffers; 0 = 96 MiB, or more for many channels */
+	struct blk_group *group; /* NULL = it has the loop to itself */
 	const struct page_ops *pages;
 	const uint64_t *now_ns;
 	/* As co_submit(): see engine/coordinator/request.h. */
@@ -30,10 +37,18 @@ struct blk_limiter {
 	uint64_t parts_delayed, delay_ns; /* totals */
 };
 
+struct blk_turns {
+	int64_t credit, granted; /* bytes */
+	struct list yielded;	 /* channels; one is woken in each iteration */
+	/* It was woken, and gets a part even if other channels have used up the credit. */
+	const struct blk_channel *favored;
+};
+
 struct blk {
 	struct blk_config cfg;
 	struct blk_pool pool;
 	struct list channels, ready;
+	struct blk_turns turns;
 	struct blk_limiter limiter;
 	struct list run;	    /* consecutive writes that are to be merged */
 	struct blk_part *run_ahead; /* the end of the previous run, while it is in flight */
@@ -52,6 +67,8 @@ void blk_free(struct blk *b);
 
 /* Once per loop iteration, after the volume has completed what it can. */
 void blk_run(struct blk *b);
+/* After the last blk_run of an iteration and before blk_deadline, if it has a group. */
+void blk_end_turn(struct blk *b);
 /* When blk_run is due: 0 = now, UINT64_MAX = after the next event. */
 uint64_t blk_deadline(const struct blk *b);
 

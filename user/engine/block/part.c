@@ -144,10 +144,19 @@ static void handle_completion(struct co_req *r)
 struct blk_part *blk_part_new(struct blk_request *req, enum co_kind kind, uint64_t offset,
 			      uint32_t len, size_t bytes)
 {
-	struct blk_part *part = blk_pool_get(&req->channel->blk->pool, &req->channel->share, bytes);
+	struct blk *b = req->channel->blk;
+	struct blk_part *part;
 
+	if (b->turns.favored == req->channel) {
+		b->turns.favored = NULL;
+	} else if (b->turns.credit <= 0) {
+		blk_yield(req->channel);
+		return NULL;
+	}
+	part = blk_pool_get(&b->pool, &req->channel->share, bytes);
 	if (!part)
 		return NULL;
+	b->turns.credit -= (int64_t)(bytes + BLK_PART_COST);
 	part->request = req;
 	part->req.kind = (uint8_t)kind;
 	part->req.offset = part->offset = offset;

@@ -3,24 +3,36 @@
 
 #include <errno.h>
 
+#include "base/minmax.h"
+
 #define PARTS_MIN  8u
 #define STEP_BYTES (1u << 20) /* the pool grows by this much */
 
 static const uint32_t class_bytes[BLK_CLASSES] = {BLK_SMALL, BLK_LARGE};
 
 /* False: the class is at its limit, or the system has no memory. */
-static bool grow_class(struct blk_pool *p, unsigned class)
+static bool commit_buffers(struct blk_pool *p, unsigned class)
 {
 	struct blk_pool_class *c = &p->class[class];
-	size_t bytes = class_bytes[class], n = c->limit - c->made;
+	size_t bytes = class_bytes[class], n = min_u64(c->limit - c->committed, STEP_BYTES / bytes);
 
-	if (n > STEP_BYTES / bytes)
-		n = STEP_BYTES / bytes;
-	if (n == 0 || !p->pages->commit(c->buffers + c->made * bytes, n * bytes)) {
+	if (n == 0 || !p->pages->commit(c->buffers + c->committed * bytes, n * bytes)) {
 		p->refused |= n > 0;
 		return false;
 	}
-	for (; n > 0; n--, c->made++) {
+	c->committed += (uint32_t)n;
+	return true;
+}
+
+static bool grow_class(struct blk_pool *p, unsigned class)
+{
+	struct blk_pool_class *c = &p->class[class];
+	size_t bytes = class_bytes[class];
+
+	if (c->made == c->committed && !commit_buffers(p, class))
+		return false;
+	for (size_t n = min_u64(c->committed - c->made, STEP_BYTES / bytes); n > 0;
+	     n--, c->made++) {
 		c->parts[c->made] = (struct blk_part){.pool = p,
 						      .class = (uint8_t) class,
 						      .buffer = c->buffers + c->made * bytes};
@@ -53,8 +65,8 @@ int blk_pool_init(struct blk_pool *p, const struct page_ops *pages, size_t mem_b
 		c->limit = c->nfree = c->nfree_min = (uint32_t)(i ? large : small);
 		list_init(&c->free);
 	}
-	if (pages->commit(p->mem, parts_bytes) && grow_class(p, BLK_CLASS_SMALL) &&
-	    grow_class(p, BLK_CLASS_LARGE))
+	if (pages->commit(p->mem, parts_bytes) && commit_buffers(p, BLK_CLASS_SMALL) &&
+	    commit_buffers(p, BLK_CLASS_LARGE))
 		return 0;
 	blk_pool_free(p);
 	return -ENOMEM;
@@ -130,6 +142,17 @@ static void discard_surplus(struct blk_pool *p, struct blk_pool_class *c, size_t
 	}
 }
 
+/* No part is in use or touched. */
+static void forget_parts(struct blk_pool *p)
+{
+	for (struct blk_pool_class *c = p->class; c < p->class + BLK_CLASSES; c++) {
+		XBD_ASSERT(c->nfree == c->limit);
+		c->made = 0;
+		list_init(&c->free);
+	}
+	p->pages->discard(p->mem, (size_t)(p->class[BLK_CLASS_SMALL].buffers - p->mem));
+}
+
 /* Buffers are reused last in, first out, so the unneeded ones are at the end of the free list. */
 void blk_pool_trim(struct blk_pool *p)
 {
@@ -149,6 +172,8 @@ void blk_pool_trim(struct blk_pool *p)
 		c->nfree_min = c->nfree;
 		discard_surplus(p, c, class_bytes[i]);
 	}
+	if (!p->touched_bytes)
+		forget_parts(p);
 }
 
 struct blk_share *blk_pool_next_waiter(struct blk_pool *p)

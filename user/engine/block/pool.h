@@ -56,7 +56,7 @@ struct blk_pool_class {
 	struct blk_part *parts;
 	uint8_t *buffers;
 	struct list free;
-	uint32_t limit, made;
+	uint32_t limit, committed, made;
 	uint32_t nfree;	    /* not in use, made or not */
 	uint32_t nfree_min; /* since blk_pool_trim */
 	uint32_t holders;   /* users that hold at least one */

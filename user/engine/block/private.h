@@ -2,6 +2,7 @@
 /*
  * Shared by the files of the block layer. Each calls only those listed before it:
  *   pool      parts and their buffers
+ *   turns     the volumes of one loop share its time
  *   merge     parts go to the volume; misaligned writes are merged
  *   limit     parts wait for the rate limits
  *   order     late writes, and writers on several machines
@@ -25,6 +26,13 @@ static inline void blk_schedule(struct blk_channel *ch)
 		list_append(&ch->blk->ready, &ch->ready_link);
 }
 
+static inline void blk_wake_channel(struct blk_channel *ch)
+{
+	blk_schedule(ch);
+	if (ch->ops->wake)
+		ch->ops->wake(ch);
+}
+
 static inline bool blk_is_change(const struct blk_part *part)
 {
 	return part->req.kind == CO_WRITE || part->req.kind == CO_TRIM || part->req.kind == CO_ZERO;
@@ -36,6 +44,12 @@ static inline bool blk_is_waiting(const struct blk_channel *ch)
 	return !list_is_empty(&ch->held) && !ch->fenced &&
 	       !(ch->unconfirmed_ns && *ch->blk->cfg.now_ns - ch->unconfirmed_ns > 500 * NS_MS);
 }
+
+/* turns.c */
+#define BLK_PART_COST XBD_BLOCK_SIZE /* of credit, besides its data */
+void blk_turns_init(struct blk *b);
+/* The channel waits for the credit of a later iteration. */
+void blk_yield(struct blk_channel *ch);
 
 /* merge.c */
 void blk_merge_part(struct blk *b, struct blk_part *part);

@@ -15,6 +15,22 @@ size_t pages_round_up(size_t bytes)
 	return round_down(bytes + (size_t)getpagesize() - 1);
 }
 
+void *pages_alloc_sparse(size_t bytes)
+{
+	void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	if (at == MAP_FAILED)
+		return NULL;
+	(void)madvise(at, bytes, MADV_NOHUGEPAGE);
+	return at;
+}
+
+void pages_free(void *at, size_t bytes)
+{
+	if (at)
+		(void)munmap(at, bytes);
+}
+
 void pages_discard(void *at, size_t bytes)
 {
 	uintptr_t start = pages_round_up((uintptr_t)at), end = round_down((uintptr_t)at + bytes);
@@ -44,9 +60,4 @@ static bool commit_pages(void *at, size_t bytes)
 	return !mprotect((void *)start, end - start, PROT_READ | PROT_WRITE);
 }
 
-static void release_pages(void *at, size_t bytes)
-{
-	(void)munmap(at, bytes);
-}
-
-const struct page_ops system_pages = {reserve_pages, commit_pages, pages_discard, release_pages};
+const struct page_ops system_pages = {reserve_pages, commit_pages, pages_discard, pages_free};

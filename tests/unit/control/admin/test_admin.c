@@ -21,6 +21,7 @@
 #include "base/error.h"
 #include "base/name.h"
 #include "base/time.h"
+#include "sys/io/loop_task.h"
 
 #define BIG 300000
 
@@ -247,6 +248,58 @@ static void test_in_use_and_stale(void **state)
 	assert_int_equal(access(path, F_OK), -1);
 }
 
+static int connect_and_send(const char *text)
+{
+	struct sockaddr_un sa = {.sun_family = AF_UNIX};
+	int fd = socket(AF_UNIX, SOCK_STREAM, 0);
+
+	memcpy(sa.sun_path, path, strlen(path));
+	assert_int_equal(connect(fd, (struct sockaddr *)&sa, sizeof(sa)), 0);
+	assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+	return fd;
+}
+
+/* One client sends nothing, one does not read its answer, and one has just been answered. */
+static void requests_wake_the_task_and_closing_does_not_wait(void **state)
+{
+	static const char *const texts[] = {"", "{\"cmd\":\"big\"}\n", "{\"cmd\":\"hello\"}\n"};
+	char why[ADMIN_WHY_MAX], answer[256] = "";
+	struct loop_tasks tasks;
+	struct loop_task task;
+	struct admin *a;
+	struct loop l;
+	uint64_t turns;
+	int fd[3];
+
+	snprintf(path, sizeof(path), "/tmp/xbd-admin-%d.sock", getpid());
+	assert_int_equal(loop_init(&l, 64, 8), 0);
+	loop_tasks_init(&tasks, &l);
+	loop_task_init(&task, &tasks, NULL);
+	assert_int_equal(admin_open(&a, &l, path, handlers, "world", why, sizeof(why)), 0);
+	admin_set_task(a, &task);
+	for (unsigned i = 0; i < 3; i++) {
+		fd[i] = connect_and_send(texts[i]);
+		for (unsigned n = 0; i && !loop_tasks_are_ready(&tasks); n++) {
+			assert_true(n < 10);
+			assert_int_equal(loop_receive(&l, false), 0);
+		}
+		loop_task_cancel(&task);
+	}
+	turns = l.stats.turns;
+	admin_close(a);
+	assert_int_equal(l.stats.turns, turns);
+	assert_int_equal(admin_probe(path), -ENOENT);
+	assert_int_equal(read(fd[0], answer, sizeof(answer)), 0);
+	assert_true(read(fd[2], answer, sizeof(answer) - 1) > 0);
+	assert_non_null(strstr(answer, "world"));
+	for (unsigned i = 0; i < 3; i++) {
+		assert_int_equal(loop_receive(&l, false), 0);
+		close(fd[i]);
+	}
+	assert_null(l.closing);
+	loop_free(&l);
+}
+
 /* The change comes just after a look, and the caller asks in each loop iteration. */
 static void a_changed_key_file_is_noticed_within_two_seconds(void **state)
 {
@@ -297,6 +350,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_longest_name_fits_usual_directories_and_no_path_is_cut),
 		cmocka_unit_test(a_changed_key_file_is_noticed_within_two_seconds),
+		cmocka_unit_test(requests_wake_the_task_and_closing_does_not_wait),
 		cmocka_unit_test_setup_teardown(test_answers, setup, teardown),
 		cmocka_unit_test_setup_teardown(more_questions_than_descriptors_are_answered, setup,
 						teardown),

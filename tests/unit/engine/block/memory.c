@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 
@@ -53,6 +54,24 @@ void memory_free(struct memory *m)
 	munmap(m->state, count_blocks(m) + 1);
 	free(m->queue);
 	free(m->linger);
+}
+
+void memory_idle(struct blk *b, uint64_t *now_ns)
+{
+	for (blk_run(b); b->pool.touched_bytes; blk_run(b))
+		*now_ns = blk_deadline(b);
+}
+
+size_t memory_count_resident(void *at, size_t bytes)
+{
+	size_t page = (size_t)sysconf(_SC_PAGESIZE), n = 0;
+	unsigned char is_there;
+
+	for (size_t done = 0; done < bytes; done += page) {
+		XBD_ASSERT(!mincore((char *)at + done, 1, &is_there));
+		n += is_there & 1;
+	}
+	return n * page;
 }
 
 uint64_t memory_random(struct memory *m)

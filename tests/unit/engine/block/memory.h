@@ -39,4 +39,9 @@ size_t memory_run(struct memory *m, size_t count);
 void memory_release(struct memory *m);
 uint64_t memory_random(struct memory *m);
 
+/* Lets time pass, at *now_ns, until the block layer has returned its memory. */
+void memory_idle(struct blk *b, uint64_t *now_ns);
+/* Bytes of a page-aligned range. */
+size_t memory_count_resident(void *at, size_t bytes);
+
 #endif

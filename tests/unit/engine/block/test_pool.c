@@ -63,7 +63,8 @@ static void an_idle_pool_takes_little_memory(void **state)
 	assert_int_equal(p.touched_bytes, MANY / 2 * (BLK_SMALL + BLK_LARGE));
 	blk_pool_trim(&p);
 	assert_int_equal(p.touched_bytes, 0);
-	assert_true(resident_bytes(&p) < 64 * PAGE);
+	assert_true(resident_bytes(&p) <= 2 * (size_t)getpagesize());
+	blk_part_put(use_buffer(&p, &s, BLK_LARGE));
 	blk_pool_free(&p);
 }
 
@@ -95,6 +96,7 @@ static void buffers_in_use_are_not_given_back(void **state)
 static void a_page_is_freed_with_its_last_buffer(void **state)
 {
 	struct blk_part *io[64];
+	uint8_t *buffers;
 	struct blk_share s = {0};
 	struct blk_pool p;
 
@@ -103,6 +105,7 @@ static void a_page_is_freed_with_its_last_buffer(void **state)
 	assert_int_equal(syscall(SYS_mlock2, p.mem, p.mem_bytes / 4, MLOCK_ONFAULT), 0);
 	for (unsigned i = 0; i < 64; i++)
 		io[i] = use_buffer(&p, &s, BLK_SMALL);
+	buffers = io[0]->buffer;
 	for (unsigned i = 0; i < 64; i++) {
 		blk_part_put(io[i * 27 % 64]);
 		blk_pool_trim(&p);
@@ -112,7 +115,7 @@ static void a_page_is_freed_with_its_last_buffer(void **state)
 	}
 	/* The first buffers may share a page with the parts. */
 	for (unsigned i = (unsigned)getpagesize() / BLK_SMALL; i < 64; i++)
-		assert_null(memchr(io[i]->buffer, 1, BLK_SMALL));
+		assert_null(memchr(buffers + (size_t)i * BLK_SMALL, 1, BLK_SMALL));
 	blk_pool_free(&p);
 }
 

@@ -126,6 +126,7 @@ const char *vhost_chain_read(struct vhost_device *d, const struct vhost_ring *r,
 	do {
 		const char *bad = read_next(d, &t, &desc);
 
+		d->descriptors_read++;
 		if (bad)
 			return bad;
 		if (!c->error)

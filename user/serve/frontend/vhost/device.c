@@ -4,6 +4,9 @@
 
 #include "serve/frontend/vhost/private.h"
 
+/* Per run, so that a guest cannot keep the loop to itself. About 50 us. */
+#define DESCRIPTORS_MAX 4096u
+
 static struct vhost_area *area_of(const struct vhost_device *d)
 {
 	return (struct vhost_area *)d->area.data;
@@ -54,11 +57,23 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 	return BLK_PRESENT;
 }
 
+static void trim_requests(struct blk_channel *ch)
+{
+	struct vhost_device *d = ch->ctx;
+
+	if (!list_is_empty(&d->active))
+		return;
+	list_init(&d->free);
+	d->requests_made = 0;
+	blk_discard(d->export->blk, d->request,
+		    sizeof(*d) - offsetof(struct vhost_device, request));
+}
+
 void vhost_device_open(struct vhost_device *d, const struct vhost_export *export,
 		       const struct vhost_io *io)
 {
-	static const struct blk_channel_ops ops = {.done = vhost_request_done,
-						   .probe = probe_client};
+	static const struct blk_channel_ops ops = {
+		.done = vhost_request_done, .probe = probe_client, .trim = trim_requests};
 	const size_t from = offsetof(struct vhost_device, export);
 
 	memset((char *)d + from, 0, offsetof(struct vhost_device, request) - from);
@@ -109,7 +124,7 @@ static void report_size(struct vhost_device *d)
 	(void)d->io->send(d, d->backend_fd, &h, NULL, -1);
 }
 
-/* At most one round of the ring, so that a guest cannot keep the loop to itself. */
+/* At most one round of the ring, so that the others get their share. */
 static void serve_ring(struct vhost_device *d, struct vhost_ring *r)
 {
 	bool only_inherited = r->disabled || vhost_message_drains(d, r);
@@ -121,9 +136,10 @@ static void serve_ring(struct vhost_device *d, struct vhost_ring *r)
 		return;
 	if (d->memory.logs && !d->memory.log.data) /* QEMU starts rings before it sends the log */
 		return;
-	while (n < r->size && vhost_request_start(d, r, only_inherited))
+	while (n < r->size && d->descriptors_read < DESCRIPTORS_MAX &&
+	       vhost_request_start(d, r, only_inherited))
 		n++;
-	d->has_work |= n == r->size;
+	d->has_work |= n == r->size || d->descriptors_read >= DESCRIPTORS_MAX;
 	if (d->ring_error && r->error_fd >= 0)
 		d->io->signal(r->error_fd);
 }
@@ -140,6 +156,7 @@ void vhost_device_run(struct vhost_device *d)
 	bool drained = true;
 
 	d->has_work = false;
+	d->descriptors_read = 0;
 	if (d->error)
 		return;
 	verify_writer(d);
@@ -210,5 +227,6 @@ bool vhost_device_close(struct vhost_device *d, bool force)
 	vhost_unmap(d, &d->memory.log);
 	vhost_unmap(d, &d->area);
 	blk_channel_close(&d->channel);
+	blk_discard(d->export->blk, d->ring, sizeof(*d) - offsetof(struct vhost_device, ring));
 	return true;
 }

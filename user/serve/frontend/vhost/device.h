@@ -14,6 +14,7 @@
  *   request    virtio-blk requests
  *   message    one function per message
  *   device     the loop iteration, resizing, old writers
+ *   mapping    shared memory, and faults in it
  *   server     the socket and its connections
  */
 #ifndef XBD_VHOST_DEVICE_H
@@ -159,6 +160,7 @@ struct vhost_device {
 	const char *ring_error;	   /* why the rings are not served */
 	const char *error;	   /* why the connection must end; "" = the client has left */
 	struct list started, active, free;
+	uint32_t descriptors_read; /* in this run */
 	uint32_t requests_made, long_lists_used;
 	struct vhost_ring ring[VHOST_RINGS_MAX];
 	struct vhost_request request[VHOST_REQUESTS_MAX];   /* not cleared */

@@ -103,7 +103,8 @@ static void free_request(struct vhost_device *d, struct vhost_request *q)
 
 static void complete(struct vhost_device *d, struct vhost_request *q)
 {
-	if (!d->has_gap || !d->memory.logs)
+	/* The status byte may have been lost to a fault. */
+	if (!d->error && (!d->has_gap || !d->memory.logs))
 		vhost_ring_complete(d, q->ring, q->chain.head, (uint32_t)q->chain.writable_bytes);
 	free_request(d, q);
 }

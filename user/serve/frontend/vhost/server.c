@@ -13,7 +13,9 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "serve/frontend/vhost/mapping.h"
 #include "sys/io/loop_request.h"
+#include "sys/io/pages.h"
 
 #define MESSAGES_PER_RUN 64u
 #define POLL_ENDS	 (POLLHUP | POLLERR | POLLNVAL)
@@ -25,6 +27,7 @@ struct client {
 	bool readable;
 	size_t received; /* bytes of the message */
 	const char *logged, *logged_request;
+	struct vhost_fault_watch faults;
 	struct vhost_device device;
 };
 
@@ -46,30 +49,6 @@ struct vhost_server {
 static struct client *client_of(struct vhost_device *d)
 {
 	return container_of(d, struct client, device);
-}
-
-/* From offset 0, because the offset need not be aligned to the file's page size. */
-static bool map_memory(int fd, struct vhost_mapping *m)
-{
-	uint64_t end = m->offset + m->size;
-	struct stat st;
-	uint8_t *base;
-
-	if (end < m->size || fstat(fd, &st) || !S_ISREG(st.st_mode) || (uint64_t)st.st_size < end)
-		return false;
-	m->mapped = (end + (uint64_t)st.st_blksize - 1) / (uint64_t)st.st_blksize *
-		    (uint64_t)st.st_blksize;
-	base = mmap(NULL, m->mapped, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, fd, 0);
-	if (base == MAP_FAILED)
-		return false;
-	(void)madvise(base, m->mapped, MADV_DONTDUMP);
-	m->data = base + m->offset;
-	return true;
-}
-
-static void unmap_memory(const struct vhost_mapping *m)
-{
-	munmap(m->data - m->offset, m->mapped);
 }
 
 static int create_memory(uint64_t size)
@@ -135,8 +114,20 @@ static bool is_connected(struct vhost_device *d)
 	return poll(&p, 1, 0) <= 0;
 }
 
-static const struct vhost_io system_io = {map_memory, unmap_memory, create_memory, close_fd,
-					  signal_fd,  watch_kick,   send_message,  is_connected};
+static const struct vhost_io system_io = {vhost_mapping_open, vhost_mapping_close, create_memory,
+					  close_fd,	      signal_fd,	   watch_kick,
+					  send_message,	      is_connected};
+
+/* A pipe may take the place of an eventfd, and fills up if the client is stuck. An eventfd does
+ * not, and shares its flags with a client that may rely on them. */
+static void unblock_pipes(const int *fds, unsigned n)
+{
+	struct stat st;
+
+	for (unsigned i = 0; i < n; i++)
+		if (!fstat(fds[i], &st) && (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
+			(void)fcntl(fds[i], F_SETFL, O_NONBLOCK);
+}
 
 /* Receives the header, then the payload. False: there is nothing more to read. */
 static bool receive_bytes(struct client *c)
@@ -166,6 +157,7 @@ static bool receive_bytes(struct client *c)
 		d->error = "the client does not speak vhost-user";
 	} else if (c->received >= header && c->received == header + m->header.size) {
 		c->received = 0;
+		unblock_pipes(m->fds, m->nfds);
 		vhost_device_receive(d);
 		vhost_device_run(d);
 	}
@@ -191,8 +183,10 @@ static void close_client(struct client *c, bool force)
 		c->fd = -1;
 	}
 	c->readable = false;
-	if (vhost_device_close(&c->device, force))
-		c->server = NULL;
+	if (!vhost_device_close(&c->device, force))
+		return;
+	vhost_fault_watch_stop(&c->faults);
+	c->server = NULL;
 }
 
 static void run_client(struct client *c)
@@ -200,11 +194,14 @@ static void run_client(struct client *c)
 	struct vhost_device *d = &c->device;
 
 	vhost_device_run(d);
-	for (unsigned n = 0; n < MESSAGES_PER_RUN && c->readable && !d->has_message && !d->error;
+	for (unsigned n = 0; n < MESSAGES_PER_RUN && c->readable && !c->faults.has_faulted &&
+			     !d->has_message && !d->error;
 	     n++)
 		c->readable = receive_bytes(c);
 	if (!d->error && d->has_message && c->readable && !is_connected(d))
 		d->error = "";
+	if (c->faults.has_faulted) /* whatever its zeroes have caused since */
+		d->error = VHOST_FAULT_TEXT;
 	log_problem(c, &c->logged_request, "a guest gets I/O errors", d->request_error);
 	if (d->error) {
 		log_problem(c, &c->logged, "closed a connection", d->error);
@@ -266,6 +263,7 @@ static void open_client(struct vhost_server *s, int fd)
 		c->fd = fd;
 		c->received = 0;
 		vhost_device_open(&c->device, &s->cfg.export, &system_io);
+		vhost_fault_watch_start(&c->faults, &c->device);
 		return;
 	}
 	s->cfg.warn("refused a connection: the socket takes 4 clients, and has them");
@@ -300,14 +298,14 @@ bool vhost_server_has_work(const struct vhost_server *s)
 int vhost_server_open(struct vhost_server **out, struct loop *l,
 		      const struct vhost_server_config *cfg, char *why)
 {
-	struct vhost_server *s = calloc(1, sizeof(*s));
+	struct vhost_server *s = pages_alloc_sparse(sizeof(*s));
 	int fd;
 
 	if (!s)
 		return text_why(why, UNIX_WHY, -ENOMEM, "out of memory");
 	fd = unix_try_listen(cfg->path, cfg->access, &s->file, why);
 	if (fd < 0) {
-		free(s);
+		pages_free(s, sizeof(*s));
 		return fd;
 	}
 	(void)fcntl(fd, F_SETFL, O_NONBLOCK);
@@ -347,7 +345,7 @@ void vhost_server_close(struct vhost_server *s)
 	close(s->fd);
 	FOR_CLIENTS (c, s)
 		close_client(c, true);
-	free(s);
+	pages_free(s, sizeof(*s));
 }
 
 unsigned vhost_server_clients(const struct vhost_server *s)

@@ -6,3 +6,7 @@ foreach name : ['device', 'chains', 'clients']
             dependencies: [vhost_device, io, dep_cmocka]),
         suite: 'unit')
 endforeach
+test('vhost-server',
+    executable('test_vhost_server', 'test_server.c', include_directories: include_directories('../../..'),
+        link_with: block_memory, dependencies: [vhost, dep_cmocka]),
+    suite: 'unit')

@@ -120,7 +120,13 @@ static void a_queue_of_long_chains_survives_a_restart(void **state)
 	connect_ring(64);
 	for (uint16_t head = 0; head < 64; head++)
 		submit(head, VIRTIO_BLK_T_IN, 515, true);
-	vhost_device_run(&guest.device);
+	vhost_device_run(&guest.device); /* one run reads only so many descriptors */
+	assert_in_range(guest.device.ring[0].in_flight, 1, VHOST_LONG_LISTS - 1);
+	for (unsigned i = 0; i < 2; i++) {
+		assert_true(vhost_device_has_work(&guest.device));
+		vhost_device_run(&guest.device);
+	}
+	assert_int_equal(guest.device.ring[0].in_flight, VHOST_LONG_LISTS);
 	assert_false(vhost_device_has_work(&guest.device));
 	guest_disconnect();
 	connect_ring(64);

@@ -210,9 +210,19 @@ static json_t *describe_client(struct volume *vol)
 	return diagnose_self(j, true);
 }
 
+static bool is_user_ready(const struct volume *vol)
+{
+	return !vol->ops->is_status_ready || vol->ops->is_status_ready(vol->ctx);
+}
+
 static json_t *handle_status(void *ctx, const json_t *req)
 {
-	return knows_nodes(ctx) ? describe_client(ctx) : admin_later;
+	return is_user_ready(ctx) && knows_nodes(ctx) ? describe_client(ctx) : admin_later;
+}
+
+static json_t *handle_snapshot_status(void *ctx, const json_t *req)
+{
+	return is_user_ready(ctx) ? volume_describe_snapshot(ctx, req) : admin_later;
 }
 
 /* 0 = all I/O is served. Else a value that changes with the cause. Makes no system call. */
@@ -417,7 +427,7 @@ static json_t *ignore_node(void *ctx, const json_t *req)
 }
 
 const struct admin_handler volume_snapshot_handlers[] = {
-	{"status", volume_describe_snapshot},
+	{"status", handle_snapshot_status},
 	{"stats", handle_stats},
 	{"load_keys", handle_load_keys},
 	{"frontend", handle_frontend},

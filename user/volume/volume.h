@@ -112,6 +112,8 @@ struct volume_ops {
 	/* Add to the answers "status" and "stats" of the control socket. */
 	void (*add_status)(void *ctx, json_t *answer);
 	void (*add_stats)(void *ctx, json_t *answer);
+	/* False: a status that can wait should be asked for again soon. May be NULL. */
+	bool (*is_status_ready)(void *ctx);
 	/* Cheap: may add_status report a device that serves no I/O? May be NULL. */
 	bool (*is_stalled)(void *ctx);
 	/* Answers the command "frontend", like struct admin_handler. May be NULL. */

@@ -104,7 +104,7 @@ static bool read_ublk_backend(const char *dev, struct mapped_device *d)
 }
 
 /* Is it a volume's device? d has is_ublk and index. */
-static bool look(const char *sys, const char *dev, struct mapped_device *d)
+static bool look(const char *sys, const char *dev, bool is_brief, struct mapped_device *d)
 {
 	char path[256];
 
@@ -114,7 +114,10 @@ static bool look(const char *sys, const char *dev, struct mapped_device *d)
 			 : read_line(path, d->backend, sizeof(d->backend))) ||
 	    !is_ours(d))
 		return false;
-	d->size = read_number(sys, d->name, "size") * SECTOR_BYTES;
+	if (!is_brief || d->is_ublk)
+		d->size = read_number(sys, d->name, "size") * SECTOR_BYTES;
+	if (is_brief)
+		return true;
 	d->sector_size = (uint32_t)read_number(sys, d->name, "queue/logical_block_size");
 	d->read_only = read_number(sys, d->name, "ro") != 0;
 	return true;
@@ -138,8 +141,8 @@ static int is_ublk_record(const struct dirent *e)
 	return is_numbered(e->d_name, ".ublk");
 }
 
-unsigned device_list_in(const char *sys, const char *dev, const char *volume,
-			struct mapped_device *d, unsigned max)
+static unsigned list_devices(const char *sys, const char *dev, const char *volume, bool is_brief,
+			     struct mapped_device *d, unsigned max)
 {
 	char records[256];
 	unsigned found = 0;
@@ -156,7 +159,8 @@ unsigned device_list_in(const char *sys, const char *dev, const char *volume,
 				(uint32_t)strtoul(strpbrk(e[i]->d_name, "0123456789"), NULL, 10)};
 
 			free(e[i]);
-			if (!look(sys, dev, &one) || (volume && strcmp(volume, one.volume)))
+			if (!look(sys, dev, is_brief, &one) ||
+			    (volume && strcmp(volume, one.volume)))
 				continue;
 			if (found < max)
 				d[found] = one;
@@ -165,6 +169,17 @@ unsigned device_list_in(const char *sys, const char *dev, const char *volume,
 		free(e);
 	}
 	return found;
+}
+
+unsigned device_list_in(const char *sys, const char *dev, const char *volume,
+			struct mapped_device *d, unsigned max)
+{
+	return list_devices(sys, dev, volume, false, d, max);
+}
+
+unsigned device_list_briefly(struct mapped_device *d, unsigned max)
+{
+	return list_devices(SYS_BLOCK, "/dev", NULL, true, d, max);
 }
 
 unsigned device_list(const char *volume, struct mapped_device *d, unsigned max)

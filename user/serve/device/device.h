@@ -42,6 +42,8 @@ struct mapped_device {
  * there are; at most `max` are put into d.
  */
 unsigned device_list(const char *volume, struct mapped_device *d, unsigned max);
+/* Of every volume, and faster: without sector_size, read_only and the size of an NBD device. */
+unsigned device_list_briefly(struct mapped_device *d, unsigned max);
 /* As device_list, for other directories than SYS_BLOCK and /dev. */
 unsigned device_list_in(const char *sys, const char *dev, const char *volume,
 			struct mapped_device *d, unsigned max);

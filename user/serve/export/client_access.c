@@ -11,12 +11,21 @@
 #include <time.h>
 
 #include "serve/frontend/nbd/server.h"
+#include "sys/io/loop_call.h"
+#include "sys/io/pages.h"
+
+#define GROUP_BYTES (16u << 20) /* with the names of all members */
 
 static int find_group(const char *name, gid_t *gid, char *why, size_t why_size)
 {
-	const struct group *g = getgrnam(name);
+	char *members = pages_alloc_sparse(GROUP_BYTES);
+	struct group entry, *g = NULL;
 	uint64_t number;
 
+	if (!members)
+		return text_why(why, why_size, -ENOMEM, "out of memory");
+	(void)getgrnam_r(name, &entry, members, GROUP_BYTES, &g);
+	pages_free(members, GROUP_BYTES);
 	if (!g && text_number(name, 0, UINT32_MAX - 1, &number, NULL, 0))
 		return text_why(why, why_size, -EINVAL,
 				"unix_group: there is no group \"%s\": create it with groupadd %s",
@@ -144,6 +153,8 @@ void client_access_free(struct client_access *c)
 {
 	nbd_credentials_close(c->credentials);
 	c->credentials = NULL;
+	loop_call_free(c->call);
+	c->call = NULL;
 }
 
 bool client_access_allows(const struct client_access *c, const struct sockaddr *addr)

@@ -9,12 +9,24 @@
 #include "serve/frontend/nbd/credentials.h"
 #include "serve/frontend/nbd/socket.h"
 
+#define CLIENT_ACCESS_WHY 512
+
+struct frontend_args;
+struct loop_call;
+
 struct client_access {
 	const struct conf_export *conf;
 	struct nets allowed; /* n = 0: all */
 	struct nbd_credentials *credentials;
 	bool tls_required; /* over TCP */
 	struct unix_access socket;
+	struct loop_call *call; /* of client_access_prepare */
+};
+
+struct access_request {
+	char unix_path[CONF_PATH_MAX + XBD_NAME_MAX + 8]; /* "" = none */
+	struct sockaddr_storage tcp;			  /* ss_family 0 = none */
+	bool is_only_unix;
 };
 
 /*
@@ -27,6 +39,9 @@ int client_access_plan(struct client_access *c, const struct conf_export *conf,
 /* Only group and mode of a Unix socket. */
 int client_access_plan_unix(struct client_access *c, const struct conf_export *conf,
 			    const char *path, char *why, size_t why_size);
+/* Either of them without blocking; *c starts zeroed. Repeated like `create` of frontend.h. */
+int client_access_prepare(struct client_access *c, const struct frontend_args *args,
+			  const struct access_request *r, char why[CLIENT_ACCESS_WHY]);
 void client_access_free(struct client_access *c);
 
 /* May this address connect over TCP? */

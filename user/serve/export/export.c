@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control/admin/json.h"
 #include "base/error.h"
 #include "base/minmax.h"
 #include "serve/export/private.h"
@@ -22,9 +21,7 @@
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
 	&nbd_frontend, &vhost_frontend, &ublk_frontend};
 
-#define FOR_FRONTENDS(f, x)                                                                        \
-	for (struct frontend *f = (x)->frontends; f < (x)->frontends + (x)->nfrontends; f++)
-
+/* -EINPROGRESS: call it again. */
 static int create_frontends(struct export *x)
 {
 	const struct volume_config *volume = &x->args->volume;
@@ -36,15 +33,18 @@ static int create_frontends(struct export *x)
 		.name = x->args->export_name ? x->args->export_name : volume->volume,
 		.loop = &x->worker->daemon.loop,
 		.task = volume->task,
+		.calls = &x->worker->hub.calls,
 		.blk = &x->vol.blk,
 	};
 	for (unsigned i = 0; !err && i < EXPORT_FRONTENDS; i++) {
-		struct frontend f = {frontend_table[i], calloc(1, frontend_table[i]->state_bytes)};
+		struct frontend *f = &x->frontends[i];
 
-		if (!f.state)
+		f->ops = frontend_table[i];
+		f->state = f->state ?: calloc(1, f->ops->state_bytes);
+		if (!f->state)
 			return log_failed(-ENOMEM, volume->volume, NULL);
-		x->frontends[x->nfrontends++] = f;
-		err = f.ops->create(f.state, &x->frontend_args);
+		x->nfrontends = max_u64(x->nfrontends, i + 1);
+		err = f->ops->create(f->state, &x->frontend_args);
 	}
 	return err;
 }
@@ -121,91 +121,14 @@ static void report_wait(void *ctx, bool well, const char *text)
 	export_report_wait(x->worker, &x->waiting, well, text);
 }
 
-static unsigned count_clients(struct export *x)
-{
-	unsigned n = 0;
-
-	FOR_FRONTENDS (f, x)
-		n += f->ops->count_clients(f->state);
-	return n;
-}
-
-static void add_status(void *ctx, json_t *reply)
-{
-	struct export *x = ctx;
-	struct log_source *before = log_select(x->log);
-	char backend[DEVICE_BACKEND_MAX];
-
-	export_format_backend(x, backend, sizeof(backend));
-	json_object_set_new(reply, "backend", json_string(backend));
-	if (x->worker->cfg.is_for_many)
-		json_object_set_new(reply, "worker", json_string(x->worker->name));
-	export_add_device_status(x, reply);
-	FOR_FRONTENDS (f, x)
-		f->ops->add_status(f->state, reply);
-	json_object_set_new(reply, "clients", json_integer(count_clients(x)));
-	log_select(before);
-}
-
-static bool is_stalled(void *ctx)
-{
-	struct export *x = ctx;
-	bool stalled = x->awaits_reconnect || x->stale_backend[0];
-
-	FOR_FRONTENDS (f, x)
-		stalled |= f->ops->is_stalled && f->ops->is_stalled(f->state);
-	return stalled;
-}
-
-static void add_stats(void *ctx, json_t *reply)
-{
-	struct latencies whole = {0}, replicas = {0};
-	json_t *latency = admin_json_latency();
-	struct export *x = ctx;
-
-	/* The volumes of a worker have the same "loop", and those on one socket the same "net". */
-	if (x->worker->cfg.is_for_many)
-		json_object_update_new(reply,
-				       json_pack("{s:s, s:i}", "worker", x->worker->name, "socket",
-						 (int)(x->vol.member.lane - x->vol.hub->lane)));
-	FOR_FRONTENDS (f, x) {
-		const struct blk_stats *stats = f->ops->get_stats(f->state);
-
-		f->ops->add_stats(f->state, reply);
-		if (stats) {
-			latencies_add(&whole, &stats->whole);
-			latencies_add(&replicas, &stats->replicas);
-		}
-	}
-	admin_json_add_latencies(latency, "whole", &whole);
-	admin_json_add_latencies(latency, "replicas", &replicas);
-	json_object_set_new(reply, "latency", latency);
-}
-
-static json_t *control_frontend(void *ctx, const json_t *req)
-{
-	const char *action = json_string_value(json_object_get(req, "action"));
-	struct export *x = ctx;
-	json_t *reply = NULL;
-
-	/* The connection of the kernel's NBD client looks like any other. */
-	if (action && !strcmp(action, "connected")) {
-		export_connect_device(x);
-		return json_object();
-	}
-	FOR_FRONTENDS (f, x)
-		if (!reply && action && f->ops->control)
-			reply = f->ops->control(f->state, action, req);
-	return reply ?: json_pack("{s:s}", "error", "this export does not support this action");
-}
-
 static const struct volume_ops volume_callbacks = {
 	.log = log_line,
 	.owned = export_own_epoch,
-	.add_status = add_status,
-	.add_stats = add_stats,
-	.is_stalled = is_stalled,
-	.control = control_frontend,
+	.add_status = export_add_status,
+	.add_stats = export_add_stats,
+	.is_status_ready = export_is_status_ready,
+	.is_stalled = export_is_stalled,
+	.control = export_control_frontend,
 	.acquired = handle_acquired,
 	.is_pinned = export_is_mapped,
 	.has_device = export_has_device,
@@ -249,16 +172,37 @@ static uint64_t follow_device(struct export *x)
 	return export_follow_device(x);
 }
 
+/* False = not yet. */
+static bool disconnect_clients(struct export *x)
+{
+	bool is_done = true;
+
+	x->frontend_args.process_continues = worker_outlives_volume(x->worker);
+	FOR_FRONTENDS (f, x)
+		is_done &= !f->ops->disconnect || f->ops->disconnect(f->state);
+	return is_done;
+}
+
+/* At once: a callback of the loop would pass a request to the volume that has stopped. */
+static void begin_close(struct export *x)
+{
+	(void)disconnect_clients(x);
+	enter_phase(x, EXPORT_CLOSING);
+}
+
 static void begin_sync(struct export *x)
 {
 	volume_begin_stop(&x->vol, x->stop_ms);
-	enter_phase(x, volume_is_open(&x->vol) ? EXPORT_SYNCING : EXPORT_CLOSING);
+	if (volume_is_open(&x->vol))
+		enter_phase(x, EXPORT_SYNCING);
+	else
+		begin_close(x);
 }
 
 /* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
 static bool is_stop_awaited(struct export *x)
 {
-	return x->err || x->args->volume.maintenance || (x->accepts && count_clients(x));
+	return x->err || x->args->volume.maintenance || (x->accepts && export_count_clients(x));
 }
 
 static void begin_stop(struct export *x)
@@ -354,6 +298,8 @@ static void start_export(struct export *x)
 {
 	int err = x->phase == EXPORT_NEW ? open_parts(x) : 0;
 
+	if (err == -EINPROGRESS)
+		return;
 	x->phase = EXPORT_LISTENING;
 	if (err)
 		fail_start(x, err);
@@ -422,18 +368,13 @@ static void sync_replicas(struct export *x)
 	if (volume_is_open(&x->vol))
 		loop_task_wake_at(x->vol.task, volume_send_stopping(&x->vol));
 	else
-		enter_phase(x, EXPORT_CLOSING);
+		begin_close(x);
 }
 
 /* False = not yet. */
 static bool close_export(struct export *x)
 {
-	bool is_done = true;
-
-	x->frontend_args.process_continues = worker_outlives_volume(x->worker);
-	FOR_FRONTENDS (f, x)
-		is_done &= !f->ops->disconnect || f->ops->disconnect(f->state);
-	if (!is_done)
+	if (!disconnect_clients(x))
 		return false;
 	FOR_FRONTENDS (f, x)
 		f->ops->destroy(f->state);

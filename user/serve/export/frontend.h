@@ -9,7 +9,7 @@
 #include "engine/block/block.h"
 #include "sys/config/config.h"
 #include "sys/io/log.h"
-#include "sys/io/loop_task.h"
+#include "sys/io/loop_call.h"
 
 /* Everything is borrowed until `destroy`. */
 struct frontend_args {
@@ -18,9 +18,10 @@ struct frontend_args {
 	const char *name; /* that clients ask for */
 	struct loop *loop;
 	struct loop_task *task; /* to be woken by every event that gives `run` or the volume work */
-	struct blk *blk;	/* usable from `listen` on */
-	bool may_retry;		/* `listen` will be called again after -EADDRINUSE */
-	bool process_continues; /* it outlives the volume; set before `disconnect` */
+	struct loop_calls *calls; /* for what may block */
+	struct blk *blk;	  /* usable from `listen` on */
+	bool may_retry;		  /* `listen` will be called again after -EADDRINUSE */
+	bool process_continues;	  /* it outlives the volume; set before `disconnect` */
 };
 
 /*
@@ -29,7 +30,8 @@ struct frontend_args {
  */
 struct frontend_ops {
 	size_t state_bytes; /* of `state`, which starts zeroed */
-	/* Checks the settings. */
+	/* Checks the settings. -EINPROGRESS: call it again in the next run. A no-op after success.
+	 */
 	int (*create)(void *state, const struct frontend_args *args);
 	/* May be called again. With `may_retry`, -EADDRINUSE is not logged. */
 	int (*listen)(void *state);
@@ -52,6 +54,8 @@ struct frontend_ops {
 	unsigned (*count_clients)(const void *state);
 	/* NULL = it has none yet. */
 	const struct blk_stats *(*get_stats)(const void *state);
+	/* False: add_status would report what may be outdated; ask again soon. May be NULL. */
+	bool (*is_status_ready)(void *state);
 	void (*add_status)(void *state, json_t *reply);
 	void (*add_stats)(void *state, json_t *reply);
 	bool (*is_stalled)(void *state); /* its device serves no I/O; may be NULL */

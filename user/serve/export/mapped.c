@@ -107,7 +107,7 @@ static void start_xbd(const struct export *x, const char *word, const char *opti
 		watch_helper(x->frontend_args.loop, h);
 		return;
 	}
-	log_warn("cannot start xbd %s: %s", word, strerror(-err));
+	export_warn(x, "cannot start xbd %s: %s", word, strerror(-err));
 	free(h);
 }
 
@@ -140,10 +140,36 @@ static bool is_of_line(const struct export *x, const struct mapped_device *d, ui
 	return !strcmp(d->backend, backend);
 }
 
+/* The listing reads a file for each device of the host, so all volumes share one per iteration. */
+bool export_look_up_device(const struct export *x, struct mapped_device *d)
+{
+	static struct mapped_device *all;
+	static uint64_t listed_in = UINT64_MAX;
+	static unsigned n, room;
+	uint64_t turn = x->frontend_args.loop->stats.turns;
+
+	while (listed_in != turn && (n = device_list_briefly(all, room)) > room) {
+		struct mapped_device *more = reallocarray(all, n, 2 * sizeof(*all));
+
+		if (!more)
+			return device_list(x->args->volume.volume, d, 1);
+		all = more;
+		room = 2 * n;
+	}
+	listed_in = turn;
+	for (unsigned i = 0; i < n; i++) {
+		if (!strcmp(all[i].volume, x->args->volume.volume)) {
+			*d = all[i];
+			return true;
+		}
+	}
+	return false;
+}
+
 /* A stale device does not count: with NBD it stays until its last user closes it. */
 static bool find_device(const struct export *x, struct mapped_device *d)
 {
-	return device_list(x->args->volume.volume, d, 1) && strcmp(d->backend, x->stale_backend);
+	return export_look_up_device(x, d) && strcmp(d->backend, x->stale_backend);
 }
 
 /* Until it is reconnected, the block layer does not know whether the device has written. */
@@ -189,9 +215,11 @@ bool export_has_device(void *ctx)
 static void log_line_error(const struct export *x, int err)
 {
 	if (err)
-		log_warn("cannot write %s: %s: a block device created by xbd map will not outlive "
-			 "this export",
-			 x->line_path, strerror(-err));
+		export_warn(
+			x,
+			"cannot write %s: %s: a block device created by xbd map will not outlive "
+			"this export",
+			x->line_path, strerror(-err));
 }
 
 void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch)
@@ -218,9 +246,10 @@ static void save_epochs(struct export *x)
 
 static void remove_stale_device(struct export *x, const struct mapped_device *d)
 {
-	log_warn("another host has used volume %s since /dev/%s was connected: disconnecting "
-		 "that device; unmount its file systems and run xbd map again",
-		 x->args->volume.volume, d->name);
+	export_warn(x,
+		    "another host has used volume %s since /dev/%s was connected: disconnecting "
+		    "that device; unmount its file systems and run xbd map again",
+		    x->args->volume.volume, d->name);
 	memcpy(x->stale_backend, d->backend, sizeof(x->stale_backend));
 	x->awaits_reconnect = false;
 	start_xbd(x, "unmap", "--force", false);
@@ -231,13 +260,13 @@ static bool has_local_owner(const struct export *x)
 {
 	const struct volume_config *cfg = x->vol.cfg;
 	char path[ADMIN_PATH_MAX];
-	int pid;
+	int err;
 
 	if (admin_path(path, sizeof(path), cfg->conf->run_dir, "export", cfg->volume) ||
 	    !strcmp(path, x->vol.admin_path))
 		return false;
-	pid = admin_pid(path);
-	return pid != -ENOENT && pid != -ECONNREFUSED;
+	err = admin_probe(path);
+	return err != -ENOENT && err != -ECONNREFUSED;
 }
 
 void export_adopt_device(struct export *x)
@@ -316,7 +345,8 @@ uint64_t export_follow_device(struct export *x)
 			remove_stale_device(x, &d);
 	} else if (h->device == HANDOVER_DEVICE_WAITS &&
 		   loop_now(x->frontend_args.loop) >= x->device_check_ns) {
-		x->device_check_ns = loop_now(x->frontend_args.loop) + MAPPED_NS;
+		/* At the same times as other volumes. */
+		x->device_check_ns = (loop_now(x->frontend_args.loop) / MAPPED_NS + 1) * MAPPED_NS;
 		if (!has_served_device(x) || has_local_owner(x))
 			h->device = HANDOVER_DEVICE_NONE;
 	}
@@ -352,7 +382,7 @@ void export_resume_device(struct export *x)
 void export_add_device_status(const struct export *x, json_t *reply)
 {
 	struct mapped_device d;
-	bool exists = device_list(x->args->volume.volume, &d, 1);
+	bool exists = export_look_up_device(x, &d);
 	bool stale = exists && !strcmp(d.backend, x->stale_backend);
 
 	json_object_set_new(reply, "shares_devices", json_true());
@@ -372,10 +402,12 @@ void export_drop_device(struct export *x)
 
 	if (!find_device(x, &d))
 		return;
-	log_warn("/dev/%s cannot wait for the next export, because this process continues to serve "
-		 "other volumes: removing that device; unmount its file systems and run xbd map "
-		 "again",
-		 d.name);
+	export_warn(
+		x,
+		"/dev/%s cannot wait for the next export, because this process continues to serve "
+		"other volumes: removing that device; unmount its file systems and run xbd map "
+		"again",
+		d.name);
 	memcpy(x->stale_backend, d.backend, sizeof(x->stale_backend));
 	start_xbd(x, "unmap", "--force", false);
 }
@@ -384,7 +416,7 @@ void export_leave_device(struct export *x, bool fenced)
 {
 	struct mapped_device d;
 
-	if (!device_list(x->args->volume.volume, &d, 1)) {
+	if (!export_look_up_device(x, &d)) {
 		unlink(x->line_path);
 	} else if (d.is_ublk && x->frontend_args.process_continues &&
 		   !strcmp(d.backend, x->stale_backend)) {

@@ -18,8 +18,8 @@ struct nbd_front {
 	const struct frontend_args *args;
 	struct nbd_server *nbd; /* NULL = not listening */
 	bool accepts;
-	char unix_path[CONF_PATH_MAX + XBD_NAME_MAX + 8]; /* "" = none */
-	struct sockaddr_storage tcp;			  /* ss_family 0 = none */
+	struct access_request at;
+	struct nbd_ticket ticket; /* for the next status */
 	char tcp_text[XBD_ADDR_TEXT];
 	struct client_access clients;
 };
@@ -31,35 +31,35 @@ static int plan_sockets(struct nbd_front *x, char *why, size_t why_size)
 	int err, n = 0;
 
 	if (c->tcp[0]) {
-		err = text_addr(c->tcp, NBD_PORT, &x->tcp, &len, why, why_size);
+		err = text_addr(c->tcp, NBD_PORT, &x->at.tcp, &len, why, why_size);
 		if (err)
 			return err;
 	}
 	if (c->unix_socket[0])
-		n = snprintf(x->unix_path, sizeof(x->unix_path), "%s", c->unix_socket);
+		n = snprintf(x->at.unix_path, sizeof(x->at.unix_path), "%s", c->unix_socket);
 	else if (!c->tcp[0])
-		n = snprintf(x->unix_path, sizeof(x->unix_path), "%s/%s.nbd",
+		n = snprintf(x->at.unix_path, sizeof(x->at.unix_path), "%s/%s.nbd",
 			     x->args->conf->run_dir, x->args->volume);
 	if (n < 0 || n >= ADMIN_PATH_MAX)
 		return text_why(why, why_size, -ENAMETOOLONG,
 				"%s: the path of a Unix socket has at most %d characters",
-				x->unix_path, ADMIN_PATH_MAX - 1);
-	if (c->vhost_user[0] && !strcmp(c->vhost_user, x->unix_path))
+				x->at.unix_path, ADMIN_PATH_MAX - 1);
+	if (c->vhost_user[0] && !strcmp(c->vhost_user, x->at.unix_path))
 		return text_why(why, why_size, -EINVAL,
-				"%s is also the vhost-user socket: use another path", x->unix_path);
-	return client_access_plan(&x->clients, c, c->tcp[0] ? &x->tcp : NULL,
-				  x->unix_path[0] ? x->unix_path : NULL, why, why_size);
+				"%s is also the vhost-user socket: use another path",
+				x->at.unix_path);
+	return client_access_prepare(&x->clients, x->args, &x->at, why);
 }
 
 static int create_front(void *state, const struct frontend_args *args)
 {
 	struct nbd_front *x = state;
-	char why[512] = "";
+	char why[CLIENT_ACCESS_WHY] = "";
 	int err;
 
 	x->args = args;
 	err = args->conf ? plan_sockets(x, why, sizeof(why)) : 0;
-	return err ? log_failed(err, "NBD socket", why) : 0;
+	return err && err != -EINPROGRESS ? log_failed(err, "NBD socket", why) : err;
 }
 
 static bool is_allowed(void *ctx, const struct sockaddr *peer)
@@ -71,7 +71,7 @@ static bool is_allowed(void *ctx, const struct sockaddr *peer)
 
 static void log_report(void *ctx, const char *text)
 {
-	log_warn("NBD: %s", text);
+	export_warn(export_of(((struct nbd_front *)ctx)->args), "NBD: %s", text);
 }
 
 static enum nbd_writer recall_writer(void *ctx, const struct nbd_identity *id)
@@ -93,10 +93,11 @@ static int open_server(void *state)
 	struct nbd_server_config cfg = {
 		.export = {.name = x->args->name},
 		.callbacks = {.ctx = x, .admit = is_allowed, .report = log_report},
-		.unix_path = x->unix_path[0] ? x->unix_path : NULL,
+		.unix_path = x->at.unix_path[0] ? x->at.unix_path : NULL,
 		.unix_access = &x->clients.socket,
-		.tcp = x->tcp.ss_family ? &x->tcp : NULL,
+		.tcp = x->at.tcp.ss_family ? &x->at.tcp : NULL,
 		.credentials = x->clients.credentials,
+		.calls = x->args->calls,
 		.tcp_tls = x->clients.tls_required,
 		.tcp_insecure = c->tcp_without_tls,
 		.conns_max = c->connections_max,
@@ -114,9 +115,9 @@ static int open_server(void *state)
 	err = nbd_server_open(&x->nbd, x->args->loop, x->args->blk, &cfg, why);
 	if (err)
 		return frontend_listen_failed(x->args, err, "cannot listen for NBD clients", why);
-	if (x->tcp.ss_family) {
-		addr_set_port(&x->tcp, nbd_server_port(x->nbd));
-		text_addr_format((const struct sockaddr *)&x->tcp, x->tcp_text,
+	if (x->at.tcp.ss_family) {
+		addr_set_port(&x->at.tcp, nbd_server_port(x->nbd));
+		text_addr_format((const struct sockaddr *)&x->at.tcp, x->tcp_text,
 				 sizeof(x->tcp_text));
 	}
 	return 0;
@@ -143,11 +144,11 @@ static void format_uri(const struct nbd_front *x, char *buf, size_t size)
 {
 	size_t at;
 
-	if (x->unix_path[0]) {
+	if (x->at.unix_path[0]) {
 		at = (size_t)snprintf(buf, size, "nbd+unix:///");
 		at = append_escaped(buf, size, at, x->args->name);
 		at += (size_t)snprintf(buf + at, size - at, "?socket=");
-		append_escaped(buf, size, at, x->unix_path);
+		append_escaped(buf, size, at, x->at.unix_path);
 	} else {
 		at = (size_t)snprintf(buf, size, "nbd%s://%s/", x->clients.credentials ? "s" : "",
 				      x->tcp_text);
@@ -217,18 +218,18 @@ static void add_address(json_t *list, const char *address, const char *access)
 /* Where clients connect, and which of them may. */
 static json_t *access_json(const struct nbd_front *x)
 {
-	char address[sizeof(x->unix_path) + 16], access[1024];
+	char address[sizeof(x->at.unix_path) + 16], access[1024];
 	int days = client_access_days_left(&x->clients);
 	json_t *j = json_array();
 
 	if (!x->accepts)
 		return j;
-	if (x->unix_path[0]) {
-		snprintf(address, sizeof(address), "unix:%s", x->unix_path);
+	if (x->at.unix_path[0]) {
+		snprintf(address, sizeof(address), "unix:%s", x->at.unix_path);
 		client_access_unix_text(&x->clients, access, sizeof(access));
 		add_address(j, address, access);
 	}
-	if (x->tcp.ss_family) {
+	if (x->at.tcp.ss_family) {
 		snprintf(address, sizeof(address), "tcp:%s", x->tcp_text);
 		client_access_tcp_text(&x->clients, access, sizeof(access));
 		add_address(j, address, access);
@@ -240,15 +241,20 @@ static json_t *access_json(const struct nbd_front *x)
 }
 
 /* Reloads changed files first: a bad one has to show before the next client connects. */
-static json_t *tls_json(struct nbd_credentials *credentials)
+static bool is_status_ready(void *state)
+{
+	struct nbd_front *x = state;
+
+	return !x->nbd || !x->clients.credentials ||
+	       nbd_server_renew_credentials(x->nbd, &x->ticket);
+}
+
+static json_t *tls_json(const struct nbd_credentials *credentials)
 {
 	json_t *files = json_array();
 	int64_t now = time(NULL);
-	char text[NBD_WHY + 80];
 	const char *error;
 
-	if (nbd_credentials_renew(credentials, text, sizeof(text)))
-		log_warn("NBD: %s", text);
 	for (unsigned i = 0; i < TLS_FILES; i++) {
 		struct tls_expiry e = nbd_credentials_expiry(credentials, i);
 
@@ -275,6 +281,8 @@ static void add_status(void *state, json_t *reply)
 	if (x->clients.credentials)
 		json_object_set_new(reply, "tls", tls_json(x->clients.credentials));
 	json_object_set_new(reply, "access", access);
+	(void)is_status_ready(x); /* a caller that cannot wait gets the result next time */
+	x->ticket = (struct nbd_ticket){0};
 }
 
 static void add_stats(void *state, json_t *reply)
@@ -325,6 +333,7 @@ const struct frontend_ops nbd_frontend = {
 	.destroy = destroy_front,
 	.count_clients = count_clients,
 	.get_stats = get_stats,
+	.is_status_ready = is_status_ready,
 	.add_status = add_status,
 	.add_stats = add_stats,
 	.control = control_server,

@@ -59,6 +59,9 @@ struct export
 	struct line_served served;
 };
 
+#define FOR_FRONTENDS(f, x)                                                                        \
+	for (struct frontend *f = (x)->frontends; f < (x)->frontends + (x)->nfrontends; f++)
+
 static inline struct export *export_of(const struct frontend_args *args)
 {
 	return container_of((struct frontend_args *)args, struct export, frontend_args);
@@ -92,6 +95,14 @@ struct writer_record {
 	uint32_t epoch[XBD_SHARDS_MAX];
 };
 
+/* status.c. See struct volume_ops. */
+unsigned export_count_clients(struct export *x);
+void export_add_status(void *ctx, json_t *reply);
+bool export_is_status_ready(void *ctx);
+bool export_is_stalled(void *ctx);
+void export_add_stats(void *ctx, json_t *reply);
+json_t *export_control_frontend(void *ctx, const json_t *req);
+
 /* writers.c. Saving and judging a record require that this host owns the volume. */
 void export_save_writer(const struct export *x, struct writer_record *r);
 bool export_is_old_writer(const struct export *x, const struct writer_record *r);
@@ -114,6 +125,8 @@ int export_plan_line(struct export *x);
 void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch);
 bool export_is_mapped(void *ctx);
 bool export_has_device(void *ctx);
+/* As device_list_briefly, at some time during this loop iteration. */
+bool export_look_up_device(const struct export *x, struct mapped_device *d);
 /* Before volume_start: a device of an earlier export waits for the volume. */
 void export_adopt_device(struct export *x);
 /* "xbd map" has created or reconnected the device. */

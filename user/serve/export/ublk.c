@@ -88,7 +88,8 @@ static const char *describe_device(const struct ublk_front *u)
 
 	if (count_clients(u))
 		return "attached";
-	if (!u->args->conf || !device_list(u->args->volume, &d, 1) || !d.is_ublk || !d.size)
+	if (!u->args->conf || !export_look_up_device(export_of(u->args), &d) || !d.is_ublk ||
+	    !d.size)
 		return "none";
 	return u->server && u->server->attached ? "aborted" : "detached";
 }

@@ -36,15 +36,17 @@ static bool inherit_writer(void *ctx, const uint8_t *record)
 static int create_front(void *state, const struct frontend_args *args)
 {
 	struct vhost_front *v = state;
-	char why[512] = "";
+	struct access_request r = {.is_only_unix = true};
+	char why[CLIENT_ACCESS_WHY] = "";
 	int err;
 
 	v->args = args;
 	if (!args->conf || !args->conf->export.vhost_user[0])
 		return 0;
 	v->path = args->conf->export.vhost_user;
-	err = client_access_plan_unix(&v->clients, &args->conf->export, v->path, why, sizeof(why));
-	return err ? log_failed(err, "vhost-user socket", why) : 0;
+	snprintf(r.unix_path, sizeof(r.unix_path), "%s", v->path);
+	err = client_access_prepare(&v->clients, args, &r, why);
+	return err && err != -EINPROGRESS ? log_failed(err, "vhost-user socket", why) : err;
 }
 
 static void log_problem(const char *text)
@@ -116,7 +118,10 @@ static bool drain_server(void *state)
 
 static void destroy_front(void *state)
 {
-	vhost_server_close(((struct vhost_front *)state)->server);
+	struct vhost_front *v = state;
+
+	vhost_server_close(v->server);
+	client_access_free(&v->clients);
 }
 
 static unsigned count_clients(const void *state)

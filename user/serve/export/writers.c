@@ -61,10 +61,10 @@ static void format_path(const struct export *x, const char *name, char path[PATH
 		 x->args->volume.volume, name);
 }
 
-static void log_file_error(const char *verb, const char *path, int err)
+static void log_file_error(const struct export *x, const char *verb, const char *path, int err)
 {
-	log_warn("cannot %s %s: %s: an NBD client that reconnects may not be fenced", verb, path,
-		 strerror(-err));
+	export_warn(x, "cannot %s %s: %s: an NBD client that reconnects may not be fenced", verb,
+		    path, strerror(-err));
 }
 
 /* False: there is no file. A damaged one reads as that of an old writer. */
@@ -78,7 +78,7 @@ static bool read_file(const struct export *x, const char *name, struct writer_fi
 	fd = foreign_open(AT_FDCWD, path, O_RDONLY, 0);
 	if (fd < 0) {
 		if (errno != ENOENT)
-			log_file_error("read", path, -errno);
+			log_file_error(x, "read", path, -errno);
 		return false;
 	}
 	n = read(fd, f, sizeof(*f));
@@ -106,7 +106,7 @@ static int open_directory(const struct export *x)
 		return -errno;
 	if (is_new && !geteuid() && !stat(x->args->volume.conf->run_dir, &owner) &&
 	    fchown(fd, owner.st_uid, owner.st_gid))
-		log_file_error("change the owner of", path, -errno);
+		log_file_error(x, "change the owner of", path, -errno);
 	return fd;
 }
 
@@ -131,7 +131,7 @@ static void write_file(const struct export *x, const char *name, const struct nb
 		char path[PATH_MAX];
 
 		format_path(x, name, path);
-		log_file_error("write", path, err);
+		log_file_error(x, "write", path, err);
 	}
 	if (dir >= 0)
 		close(dir);

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "serve/export/client_access.h"
+#include "serve/export/frontend.h"
 #include "serve/frontend/nbd/psk.h"
 #include "serve/frontend/nbd/server.h"
 
@@ -154,12 +155,47 @@ static void an_edited_psk_file_has_the_same_keys(void **state)
 	nbd_psk_free(&psk);
 }
 
+static int prepare_clients(const struct frontend_args *args)
+{
+	const struct access_request r = {.unix_path = "/sock"};
+	char text[CLIENT_ACCESS_WHY] = "";
+	int err;
+
+	client_access_free(&clients);
+	clients = (struct client_access){0};
+	assert_int_equal(client_access_prepare(&clients, args, &r, text), -EINPROGRESS);
+	while ((err = client_access_prepare(&clients, args, &r, text)) == -EINPROGRESS)
+		assert_int_equal(loop_receive(args->loop, true), 0);
+	snprintf(why, sizeof(why), "%s", text);
+	return err ?: client_access_prepare(&clients, args, &r, text);
+}
+
+static void tls_files_and_groups_are_read_beside_the_loop(void **state)
+{
+	struct loop_calls calls;
+	struct loop loop;
+	const struct frontend_args args = {.conf = &conf, .loop = &loop, .calls = &calls};
+
+	assert_int_equal(loop_init(&loop, 16, 4), 0);
+	loop_calls_init(&calls, &loop);
+	set_psk("a:00112233445566778899aabbccddeeff\n", 0600);
+	assert_int_equal(prepare_clients(&args), 0);
+	assert_non_null(clients.credentials);
+	assert_ptr_equal(clients.conf, &conf.export);
+	set_option("export.unix_group", "xbd-no-such-group");
+	assert_int_equal(prepare_clients(&args), -EINVAL);
+	assert_non_null(strstr(why, "groupadd"));
+	loop_calls_free(&calls);
+	loop_free(&loop);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(other_machines_need_tls_or_an_explicit_word),
 		TEST(credentials_that_do_not_fit_are_refused),
 		TEST(a_group_that_cannot_connect_is_refused),
+		TEST(tls_files_and_groups_are_read_beside_the_loop),
 		cmocka_unit_test(an_edited_psk_file_has_the_same_keys),
 	};
 

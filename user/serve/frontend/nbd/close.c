@@ -73,6 +73,8 @@ bool nbd_conn_clear(struct nbd_conn *c)
 	if (c->channel->outstanding)
 		return false;
 	blk_channel_close(c->channel);
+	c->active = 0;
+	c->in_head = c->in_tail;
 	c->env->clients -= !c->channel->is_pending;
 	c->channel->is_pending = true;
 	return true;

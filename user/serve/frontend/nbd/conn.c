@@ -32,10 +32,19 @@ static void begin_writing(struct blk_channel *ch)
 		c->env->begin_writing(c->env, c);
 }
 
+static void request_trim(struct blk_channel *ch)
+{
+	struct nbd_conn *c = ch->ctx;
+
+	if (c->env->trim)
+		c->env->trim(c->env, c);
+}
+
 static const struct blk_channel_ops channel_ops = {.done = nbd_reply_completed,
 						   .wake = wake_conn,
 						   .probe = probe_client,
-						   .begin_writing = begin_writing};
+						   .begin_writing = begin_writing,
+						   .trim = request_trim};
 
 void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *channel)
 {
@@ -93,7 +102,7 @@ void nbd_conn_run(struct nbd_conn *c)
 	do
 		s = run_step(c);
 	while (s == NBD_AGAIN);
-	if (s == NBD_STALL && !c->stalled)
+	if (s == NBD_STALL && !c->stalled && !blk_channel_has_yielded(c->channel))
 		NBD_COUNT(c, stalls);
 	c->stalled = s == NBD_STALL;
 	if (c->state != NBD_DEAD)
@@ -144,6 +153,21 @@ void nbd_conn_received(struct nbd_conn *c, size_t bytes)
 	c->in_tail += bytes;
 	XBD_ASSERT(c->in_tail <= NBD_IN_BYTES);
 	nbd_conn_run(c);
+}
+
+void nbd_conn_trim(struct nbd_conn *c)
+{
+	const size_t from = offsetof(struct nbd_conn, status.extents);
+
+	if (!nbd_input_bytes(c))
+		c->in_head = c->in_tail = 0;
+	if (c->active || c->in_tail || nbd_conn_has_output(c)) {
+		blk_discard(c->env->blk, c->in + c->in_tail, NBD_IN_BYTES - c->in_tail);
+		return;
+	}
+	c->nslots = 0;
+	c->free = NULL;
+	blk_discard(c->env->blk, (char *)c + from, sizeof(*c) - from);
 }
 
 bool nbd_conn_send_ahead(struct nbd_conn *c)

@@ -69,6 +69,8 @@ struct nbd_env {
 	enum blk_presence (*probe)(struct nbd_env *env, struct nbd_conn *c);
 	/* As in struct blk_channel_ops. May be NULL. */
 	void (*begin_writing)(struct nbd_env *env, struct nbd_conn *c);
+	/* As in struct blk_channel_ops: time for nbd_conn_trim. May be NULL. */
+	void (*trim)(struct nbd_env *env, struct nbd_conn *c);
 	/* The client did something for which its connection gets no further. May be NULL. */
 	void (*refused)(struct nbd_env *env, struct nbd_conn *c, const char *cause);
 };
@@ -190,6 +192,9 @@ unsigned nbd_conn_recv_iov(struct nbd_conn *c, struct iovec iov[NBD_RECV_IOV]);
 void nbd_conn_received(struct nbd_conn *c, size_t bytes);
 /* Go on where the connection was stalled. */
 void nbd_conn_run(struct nbd_conn *c);
+
+/* Discards the memory that it does not use at the moment. No receive may be in flight. */
+void nbd_conn_trim(struct nbd_conn *c);
 
 /* The client waits for the server's side of a TLS handshake: all replies in the clear are sent, and
  * no byte that came before the handshake is left. */

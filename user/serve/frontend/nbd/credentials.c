@@ -198,6 +198,33 @@ bool nbd_credentials_renew(struct nbd_credentials *c, char *text, size_t size)
 	return true;
 }
 
+struct nbd_credentials *nbd_credentials_copy(const struct nbd_credentials *c)
+{
+	struct nbd_credentials *copy = malloc(sizeof(*copy));
+
+	if (!copy)
+		return NULL;
+	*copy = *c;
+	copy->ctx = NULL;
+	copy->psk = (struct nbd_psk){0};
+	return copy;
+}
+
+void nbd_credentials_adopt(struct nbd_credentials *c, struct nbd_credentials *copy)
+{
+	SSL_CTX *old_ctx = c->ctx;
+	struct nbd_psk old_psk = c->psk;
+
+	memcpy(c->stamp, copy->stamp, sizeof(c->stamp));
+	memcpy(c->error, copy->error, sizeof(c->error));
+	if (!copy->ctx)
+		return;
+	*c = *copy;
+	SSL_CTX_set_app_data(c->ctx, c);
+	copy->ctx = old_ctx;
+	copy->psk = old_psk;
+}
+
 const char *nbd_credentials_error(const struct nbd_credentials *c)
 {
 	return c->error[0] ? c->error : NULL;

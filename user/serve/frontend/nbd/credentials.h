@@ -40,6 +40,10 @@ void nbd_credentials_close(struct nbd_credentials *c);
  * ones in use, and are tried again by each call. True = `text` has a new line for the log.
  */
 bool nbd_credentials_renew(struct nbd_credentials *c, char *text, size_t size);
+/* For another thread: it can only be renewed, adopted and closed. NULL = out of memory. */
+struct nbd_credentials *nbd_credentials_copy(const struct nbd_credentials *c);
+/* Takes over the result of the copy's renewal. */
+void nbd_credentials_adopt(struct nbd_credentials *c, struct nbd_credentials *copy);
 /* Why the current files are not in use; NULL = they are. */
 const char *nbd_credentials_error(const struct nbd_credentials *c);
 

@@ -54,6 +54,8 @@ enum nbd_step nbd_step_issue(struct nbd_conn *c)
 		end_issue(c);
 		return NBD_AGAIN;
 	}
+	if (!cmd->streams && blk_channel_has_yielded(c->channel))
+		return NBD_STALL;
 	/*
 	 * It needs more buffers than are free: none comes back unless its data is sent. But the
 	 * stream would hold back the replies to earlier READs, and with them their buffers.

@@ -42,7 +42,8 @@ static bool has_room(const struct nbd_server *s, bool is_tcp)
 {
 	if (s->open < s->conns_max)
 		return true;
-	return !is_tcp && s->free && GUARD(ROOM_FOR_UNIX, s->open - s->open_tcp < NBD_UNIX_RESERVE);
+	return !is_tcp && s->open < s->sessions_max &&
+	       GUARD(ROOM_FOR_UNIX, s->open - s->open_tcp < NBD_UNIX_RESERVE);
 }
 
 /* A TCP connection never displaces one that has passed TLS or the mode of the Unix socket. */
@@ -50,7 +51,7 @@ static struct nbd_session *find_victim(struct nbd_server *s, bool is_tcp)
 {
 	struct crowd crowd = {0};
 
-	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->sessions_max; ss++) {
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++) {
 		const struct sockaddr_in6 *six = (const struct sockaddr_in6 *)&ss->peer;
 		const struct sockaddr_in *four = (const struct sockaddr_in *)&ss->peer;
 

@@ -9,7 +9,7 @@ nbd_proto = declare_dependency(link_with: lib_nbd_proto, include_directories: in
     dependencies: block)
 nbd_deps = [nbd_proto, io, dep_crypto, dep_ssl]
 lib_nbd = static_library('xbd_nbd', 'psk.c', 'tls_file.c', 'revocation.c', 'certificates.c', 'credentials.c',
-    'tls.c', 'socket.c', 'identity.c', 'schedule.c', 'refusal.c', 'tls_session.c', 'peer.c', 'writer.c', 'session.c',
+    'tls.c', 'socket.c', 'identity.c', 'schedule.c', 'refusal.c', 'renewal.c', 'tls_session.c', 'peer.c', 'writer.c', 'session.c',
     'listener.c', 'supervise.c', 'server.c', 'client.c',
     include_directories: inc, dependencies: nbd_deps)
 nbd = declare_dependency(link_with: lib_nbd, include_directories: inc, dependencies: nbd_deps)

@@ -30,7 +30,8 @@ void nbd_server_retry_later(struct nbd_server *s)
 void nbd_server_retry_now(struct nbd_server *s)
 {
 	s->retry = false;
-	for (unsigned i = 0; i < s->sessions_max; i++)
-		if (s->sessions[i].fd >= 0 && s->sessions[i].conn.stalled)
+	for (unsigned i = 0; i < s->nsessions; i++)
+		if (s->sessions[i].fd >= 0 &&
+		    (s->sessions[i].conn.stalled || s->sessions[i].conn.state == NBD_STARTTLS))
 			nbd_session_schedule(&s->sessions[i]);
 }

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "serve/frontend/nbd/server_private.h"
+#include "sys/io/pages.h"
 
 #define HANDSHAKE_DEFAULT_MS 10000u
 
@@ -37,6 +38,8 @@ void nbd_server_run(struct nbd_server *s)
 {
 	struct nbd_session *ss;
 
+	if (s->renewal)
+		nbd_renewal_run(s);
 	while ((ss = LIST_FIRST(struct nbd_session, &s->ready, ready_link))) {
 		list_remove(&ss->ready_link);
 		nbd_session_run(ss);
@@ -68,18 +71,12 @@ static int allocate_memory(struct nbd_server *s, const struct nbd_server_config 
 {
 	s->conns_max = cfg->conns_max;
 	s->sessions_max = cfg->conns_max + (cfg->tcp ? NBD_UNIX_RESERVE : 0);
-	s->sessions = calloc(s->sessions_max, sizeof(*s->sessions));
-	/* These pages take no memory until a client uses TLS. */
+	s->sessions = pages_alloc_sparse(s->sessions_max * sizeof(*s->sessions));
 	if (cfg->credentials)
-		s->tls_buffers = calloc(s->sessions_max, NBD_TLS_IN_BYTES + NBD_TLS_OUT_BYTES);
+		s->tls_buffers = pages_alloc_sparse(s->sessions_max * NBD_TLS_BYTES);
 	if (!s->sessions || (cfg->credentials && !s->tls_buffers))
 		return text_why(why, NBD_WHY, -ENOMEM, "out of memory for %u connections",
 				s->sessions_max);
-	for (unsigned i = s->sessions_max; i-- > 0;) {
-		s->sessions[i].fd = -1;
-		s->sessions[i].next_free = s->free;
-		s->free = &s->sessions[i];
-	}
 	return 0;
 }
 
@@ -95,6 +92,7 @@ static void set_environment(struct nbd_server *s, const struct nbd_export *e)
 	s->env.may_begin = nbd_session_may_begin;
 	s->env.probe = nbd_session_probe;
 	s->env.begin_writing = nbd_writer_begin;
+	s->env.trim = nbd_session_trim;
 	s->env.refused = log_refusal;
 }
 
@@ -130,8 +128,9 @@ static void free_server(struct nbd_server *s)
 	for (unsigned i = 0; i < 2; i++)
 		nbd_listener_close(&s->listeners[i]);
 	unix_remove_file(&s->file);
-	free(s->sessions);
-	free(s->tls_buffers);
+	nbd_renewal_stop(s);
+	pages_free(s->sessions, s->sessions_max * sizeof(*s->sessions));
+	pages_free(s->tls_buffers, s->sessions_max * NBD_TLS_BYTES);
 	free(s);
 }
 
@@ -153,6 +152,7 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 	s->env.blk = blk;
 	s->callbacks = cfg->callbacks;
 	s->credentials = cfg->credentials;
+	s->calls = cfg->calls;
 	s->handshake_ns = NS_MS * (cfg->handshake_ms ? cfg->handshake_ms : HANDSHAKE_DEFAULT_MS);
 	s->check_timer.fn = nbd_server_check;
 	list_init(&s->ready);
@@ -181,7 +181,7 @@ unsigned nbd_server_drop_outdated(struct nbd_server *s)
 {
 	unsigned n = 0;
 
-	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->sessions_max; ss++) {
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++) {
 		if (ss->fd < 0 || !nbd_conn_in_transmission(&ss->conn) || !ss->conn.structured ||
 		    ss->channel.fenced || ss->channel.size == blk_size(s->env.blk))
 			continue;
@@ -214,7 +214,7 @@ void nbd_server_shutdown(struct nbd_server *s)
 	s->draining = true;
 	s->drain_began_ns = loop_now(s->loop);
 	stop_accepting(s);
-	for (unsigned i = 0; i < s->sessions_max; i++) {
+	for (unsigned i = 0; i < s->nsessions; i++) {
 		if (s->sessions[i].fd >= 0) {
 			nbd_conn_drain(&s->sessions[i].conn);
 			blk_channel_recheck(&s->sessions[i].channel);
@@ -230,7 +230,7 @@ static bool has_pending_io(const struct nbd_server *s)
 {
 	bool pending = s->listeners[0].accepting || s->listeners[1].accepting;
 
-	for (unsigned i = 0; i < s->sessions_max; i++)
+	for (unsigned i = 0; i < s->nsessions; i++)
 		pending |= s->sessions[i].receiving || s->sessions[i].sending;
 	return pending;
 }
@@ -243,7 +243,7 @@ bool nbd_server_disconnect(struct nbd_server *s)
 		s->draining = true;
 		stop_accepting(s);
 	}
-	for (unsigned i = 0; i < s->sessions_max; i++)
+	for (unsigned i = 0; i < s->nsessions; i++)
 		if (s->sessions[i].fd >= 0)
 			nbd_session_kill(&s->sessions[i]);
 	/* A session that runs now shuts its socket down, which ends the I/O on it. */
@@ -256,7 +256,7 @@ void nbd_server_close(struct nbd_server *s)
 	if (!s)
 		return;
 	XBD_ASSERT(!has_pending_io(s));
-	for (unsigned i = 0; i < s->sessions_max; i++) {
+	for (unsigned i = 0; i < s->nsessions; i++) {
 		if (s->sessions[i].fd >= 0)
 			close(s->sessions[i].fd);
 		nbd_tls_free(&s->sessions[i].tls);

@@ -23,6 +23,7 @@
  *   writer       old writers that reconnect; identity: how a client is recognized
  *   schedule, supervise, refusal    which session runs next, timeouts, log messages
  *   credentials  certificates or pre-shared keys (psk) for TLS; tls_file reads their files
+ *   renewal      reloads them
  *   wire, counters    protocol constants; statistics
  */
 #ifndef XBD_NBD_SERVER_H
@@ -34,7 +35,7 @@
 #include <sys/socket.h>
 
 #include "engine/block/block.h"
-#include "sys/io/loop_task.h"
+#include "sys/io/loop_call.h"
 #include "serve/frontend/nbd/counters.h"
 #include "serve/frontend/nbd/identity.h"
 
@@ -75,7 +76,8 @@ struct nbd_server_config {
 	const struct sockaddr_storage *tcp; /* NULL = none */
 	/* Clients may use TLS; it outlives the server. NULL = no TLS. */
 	struct nbd_credentials *credentials;
-	bool tcp_tls; /* clients must use TLS over TCP */
+	struct loop_calls *calls; /* reloads them */
+	bool tcp_tls;		  /* clients must use TLS over TCP */
 	/* Without that, an address that is not loopback is refused with -EACCES unless this is
 	 * set. */
 	bool tcp_insecure;
@@ -98,6 +100,17 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 		    const struct nbd_server_config *cfg, char *why);
 
 void nbd_server_accept(struct nbd_server *s);
+
+/* Starts zeroed. */
+struct nbd_ticket {
+	uint64_t number, until_ns;
+};
+
+/*
+ * Reloads the TLS files if they have changed before the first call with this ticket. False: call it
+ * again after nbd_server_run. If that takes seconds or fails, the old files stay in use.
+ */
+bool nbd_server_renew_credentials(struct nbd_server *s, struct nbd_ticket *t);
 
 /* This host has got the volume: recalls the connected clients, before their requests resume. */
 void nbd_server_verify_writers(struct nbd_server *s);

@@ -16,6 +16,7 @@
 
 #define NBD_SEND_IOV	256u
 #define NBD_KEEPALIVE_S 60
+#define NBD_TLS_BYTES	((size_t)NBD_TLS_IN_BYTES + NBD_TLS_OUT_BYTES)
 
 /* How a process has used its connections. A later value outranks an earlier one. */
 enum nbd_use { NBD_USE_NONE, NBD_USE_COMPLETE, NBD_USE_INTERRUPTED };
@@ -32,6 +33,7 @@ struct nbd_session {
 	bool receiving, sending;    /* I/O that is under way */
 	bool running, stopping;
 	bool tcp;
+	bool must_trim;	    /* as soon as the kernel has no receive buffer */
 	bool is_evicted;    /* a new connection waits for its slot */
 	bool listens;	    /* its client took replies after it had ended its side */
 	bool refused;	    /* the log was told why it gets no further */
@@ -41,6 +43,7 @@ struct nbd_session {
 	struct nbd_identity identity;
 	struct sockaddr_storage peer;
 	struct nbd_tls tls;
+	struct nbd_ticket ticket; /* for the credentials of its TLS handshake */
 	struct msghdr recv_msg, send_msg;
 	struct iovec recv_iov[NBD_RECV_IOV], send_iov[NBD_SEND_IOV];
 	struct nbd_conn conn;
@@ -74,11 +77,15 @@ struct nbd_server {
 	struct nbd_refusals refusals;
 	struct nbd_credentials *credentials; /* NULL = no TLS */
 	uint8_t *tls_buffers;		     /* for each session */
+	struct loop_calls *calls;
+	struct nbd_renewal *renewal; /* NULL = none is in progress */
+	uint64_t tickets, tickets_served;
 	struct loop_timer check_timer;
 	uint64_t handshake_ns;	 /* how long a handshake may take */
 	uint64_t drain_began_ns; /* when nbd_server_shutdown was called */
 	struct nbd_session *sessions, *free;
-	struct list ready; /* sessions with something to do in this turn */
+	struct list ready;  /* sessions with something to do in this turn */
+	unsigned nsessions; /* slots that were ever used; the others take no memory */
 	unsigned sessions_max, conns_max, open, open_tcp;
 	uint16_t port;
 	bool draining;
@@ -92,7 +99,7 @@ void nbd_session_schedule(struct nbd_session *ss);
 void nbd_server_check_later(struct nbd_server *s);
 /* The same, in the next iteration of the loop. */
 void nbd_server_check_soon(struct nbd_server *s);
-/* Like nbd_server_check_later, and run those again that are stalled. */
+/* Like nbd_server_check_later, and run those again that are stalled or wait for credentials. */
 void nbd_server_retry_later(struct nbd_server *s);
 /* Run them again before the turn ends. */
 void nbd_server_retry_now(struct nbd_server *s);
@@ -103,14 +110,21 @@ void nbd_log_refusal(struct nbd_server *s, const struct sockaddr_storage *peer, 
 /* The same, once for a session. */
 void nbd_session_log_refusal(struct nbd_session *ss, const char *cause);
 
+/* renewal.c */
+/* Requires that one is in progress. */
+void nbd_renewal_run(struct nbd_server *s);
+void nbd_renewal_stop(struct nbd_server *s);
+
 /* tls_session.c: a session whose bytes pass through TLS */
-/* The client was told to begin with TLS. */
+/* The client was told to begin with TLS. It may have to wait for the credentials. */
 void nbd_tls_session_start(struct nbd_session *ss);
 /* Move bytes between TLS records and the state machine until one of them has to wait. True: what
  * the state machine waited for may be there now. */
 bool nbd_tls_session_run(struct nbd_session *ss);
 /* There are records that the client is still to get before the connection ends. */
 bool nbd_tls_session_has_output(const struct nbd_session *ss);
+/* Discards the unused part of its buffers. No receive may be in flight. */
+void nbd_tls_session_trim(struct nbd_session *ss);
 /* Send the last record, which tells the client that nothing more comes. */
 void nbd_tls_session_end(struct nbd_session *ss);
 
@@ -140,6 +154,8 @@ void nbd_writer_close(struct nbd_session *ss);
 void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer);
 /* Parse on, start what I/O can be started, or bring the connection to its end. */
 void nbd_session_run(struct nbd_session *ss);
+/* See struct nbd_env. */
+void nbd_session_trim(struct nbd_env *env, struct nbd_conn *c);
 /* End it at once, without waiting for the client. */
 void nbd_session_kill(struct nbd_session *ss);
 

@@ -9,8 +9,12 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/probe.h"
 #include "serve/frontend/nbd/server_private.h"
+
+/* The kernel copies all of a send at once if it can, while other volumes wait. */
+#define SHARED_SEND_BYTES (2 * CO_CHUNK)
 
 /* Callback, connection, whether the data goes on with a request that has begun. */
 XBD_PROBE_DEFINE(nbd_received);
@@ -40,7 +44,7 @@ static bool may_resume(struct nbd_session *ss)
 
 static bool is_transient(int res)
 {
-	return res == -EAGAIN || res == -EINTR;
+	return res == -EAGAIN || res == -EINTR || res == -ECANCELED;
 }
 
 /* After a timeout the client may still be there, and reconnect. */
@@ -82,6 +86,14 @@ static void on_recv(struct loop_cb *cb, int res, unsigned flags)
 	loop_task_wake(ss->server->task);
 }
 
+/* Then a send that has completed needs no run of the volume. */
+static bool awaits_only_client(const struct nbd_session *ss)
+{
+	return ss->receiving && ss->conn.state == NBD_COMMAND && !ss->tls.ssl &&
+	       !list_is_linked(&ss->ready_link) && !nbd_conn_has_output(&ss->conn) &&
+	       !ss->conn.status.command && !blk_has_work(ss->server->env.blk);
+}
+
 static void on_send(struct loop_cb *cb, int res, unsigned flags)
 {
 	struct nbd_session *ss = container_of(cb, struct nbd_session, on_send);
@@ -95,6 +107,8 @@ static void on_send(struct loop_cb *cb, int res, unsigned flags)
 		nbd_conn_sent(&ss->conn, (size_t)res);
 	else if (!is_transient(res))
 		nbd_conn_kill(&ss->conn);
+	if (awaits_only_client(ss))
+		return;
 	nbd_session_schedule(ss);
 	loop_task_wake(ss->server->task);
 }
@@ -107,11 +121,27 @@ static unsigned set_recv_iov(struct nbd_session *ss)
 	return nbd_conn_recv_iov(&ss->conn, ss->recv_iov);
 }
 
+static unsigned limit_iov(struct iovec *iov, unsigned n, size_t bytes)
+{
+	unsigned i;
+
+	for (i = 0; i < n && bytes; i++) {
+		iov[i].iov_len = min_u64(iov[i].iov_len, bytes);
+		bytes -= iov[i].iov_len;
+	}
+	return i;
+}
+
 static unsigned set_send_iov(struct nbd_session *ss)
 {
+	unsigned n;
+
 	if (ss->tls.ssl)
 		return nbd_tls_send_iov(&ss->tls, ss->send_iov);
-	return nbd_conn_send_iov(&ss->conn, ss->send_iov, NBD_SEND_IOV);
+	n = nbd_conn_send_iov(&ss->conn, ss->send_iov, NBD_SEND_IOV);
+	if (n > 2 && blk_takes_turns(ss->server->env.blk))
+		return limit_iov(ss->send_iov, n, SHARED_SEND_BYTES);
+	return n;
 }
 
 static void start_recv(struct nbd_session *ss)
@@ -163,6 +193,25 @@ static void discard_input(struct nbd_session *ss)
 	ss->receiving = true;
 }
 
+static void trim_memory(struct nbd_session *ss)
+{
+	XBD_ASSERT(!ss->receiving);
+	ss->must_trim = false;
+	nbd_conn_trim(&ss->conn);
+	nbd_tls_session_trim(ss);
+}
+
+/* The kernel may fill a receive buffer at any time, so the receive is cancelled first. */
+void nbd_session_trim(struct nbd_env *env, struct nbd_conn *c)
+{
+	struct nbd_session *ss = nbd_session_of(c);
+
+	if (!ss->receiving || ss->must_trim)
+		return;
+	ss->must_trim = true;
+	io_uring_prep_cancel(loop_sqe(ss->server->loop, NULL), &ss->on_recv, 0);
+}
+
 static void close_session(struct nbd_session *ss)
 {
 	struct nbd_server *s = ss->server;
@@ -181,6 +230,7 @@ static void close_session(struct nbd_session *ss)
 		return;
 	nbd_writer_close(ss);
 	nbd_tls_free(&ss->tls);
+	trim_memory(ss);
 	close(ss->fd);
 	ss->fd = -1;
 	ss->next_free = s->free;
@@ -221,6 +271,8 @@ void nbd_session_run(struct nbd_session *ss)
 	if (ss->stopping || (nbd_conn_is_finished(&ss->conn) && !nbd_tls_session_has_output(ss))) {
 		close_session(ss);
 	} else {
+		if (ss->must_trim && !ss->receiving)
+			trim_memory(ss);
 		start_send(ss);
 		start_recv(ss);
 	}
@@ -263,14 +315,15 @@ static void enlarge_send_buffer(int fd)
 void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer)
 {
 	struct nbd_server *s = li->server;
-	struct nbd_session *ss = s->free;
+	struct nbd_session *ss = s->free ?: &s->sessions[s->nsessions++];
 
-	XBD_ASSERT(ss);
+	XBD_ASSERT(s->nsessions <= s->sessions_max);
 	s->free = ss->next_free;
 	s->open++;
 	ss->server = s;
 	ss->fd = fd;
 	ss->stopping = ss->listens = ss->refused = ss->lingers = ss->is_evicted = false;
+	ss->ticket = (struct nbd_ticket){0};
 	ss->peer = *peer;
 	ss->opened_ns = loop_now(s->loop);
 	ss->number = s->count.connections;

@@ -19,7 +19,7 @@ bool nbd_session_may_begin(struct nbd_env *env, struct nbd_conn *c)
 	struct nbd_session *self = nbd_session_of(c);
 	bool may = true;
 
-	for (unsigned i = 0; s->open > 1 && i < s->sessions_max; i++) {
+	for (unsigned i = 0; s->open > 1 && i < s->nsessions; i++) {
 		struct nbd_session *ss = &s->sessions[i];
 		enum nbd_peer peer;
 
@@ -71,7 +71,7 @@ void nbd_server_check(struct loop_timer *t)
 	for (unsigned i = 0; i < 2; i++)
 		if (s->listeners[i].retry)
 			nbd_listener_start(&s->listeners[i]);
-	for (unsigned i = 0; i < s->sessions_max; i++) {
+	for (unsigned i = 0; i < s->nsessions; i++) {
 		struct nbd_session *ss = &s->sessions[i];
 
 		if (ss->fd < 0 || !is_too_slow(s, ss, now, &again))

@@ -19,7 +19,7 @@
 #define FILE_BYTES_MAX (4u << 20)
 
 /* Is it a file of a possible size? If it is secret: can only its owner read it? */
-static int check_file(int fd, const char *path, bool secret, char *why)
+static int check_file(int fd, const char *path, bool secret, size_t *bytes, char *why)
 {
 	struct stat st;
 
@@ -33,21 +33,23 @@ static int check_file(int fd, const char *path, bool secret, char *why)
 			 path, st.st_mode & 07777, path);
 		return -EACCES;
 	}
+	*bytes = (size_t)st.st_size;
 	return 0;
 }
 
 int tls_file_read(const char *path, bool secret, char **text, char *why)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), err;
+	size_t bytes = 0;
 	ssize_t n;
 
 	if (fd < 0) {
 		err = -errno;
 		return text_why(why, NBD_WHY, err, "cannot read %s: %s", path, strerror(-err));
 	}
-	err = check_file(fd, path, secret, why);
-	*text = err ? NULL : calloc(1, FILE_BYTES_MAX + 1);
-	n = *text ? file_read_all(fd, *text, FILE_BYTES_MAX) : 0;
+	err = check_file(fd, path, secret, &bytes, why);
+	*text = err ? NULL : calloc(1, bytes + 1);
+	n = *text ? file_read_all(fd, *text, bytes) : 0;
 	close(fd);
 	if (!err && (!*text || n < 0)) {
 		err = *text ? (int)n : -ENOMEM;

@@ -1,32 +1,24 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A session whose bytes pass through TLS, between the socket and the state machine. */
 #include <errno.h>
-#include <stdio.h>
 #include <sys/socket.h>
 
 #include "base/assert.h"
-#include "serve/frontend/nbd/credentials.h"
 #include "serve/frontend/nbd/server_private.h"
 
 /* Pieces of output that are encrypted at once. */
 #define OUT_IOV 64u
 
-/* Take in certificates or keys that have changed, and tell the log. */
-static void renew_credentials(struct nbd_server *s)
-{
-	char text[NBD_WHY + 80];
-
-	if (nbd_credentials_renew(s->credentials, text, sizeof(text)) && s->callbacks.report)
-		s->callbacks.report(s->callbacks.ctx, text);
-}
-
 void nbd_tls_session_start(struct nbd_session *ss)
 {
 	struct nbd_server *s = ss->server;
-	size_t at = (size_t)(ss - s->sessions) * (NBD_TLS_IN_BYTES + NBD_TLS_OUT_BYTES);
+	size_t at = (size_t)(ss - s->sessions) * NBD_TLS_BYTES;
 
 	XBD_ASSERT(s->tls_buffers && !ss->receiving && !ss->sending);
-	renew_credentials(s);
+	if (!nbd_server_renew_credentials(s, &ss->ticket)) {
+		nbd_server_retry_later(s);
+		return;
+	}
 	ss->tls.in = s->tls_buffers + at;
 	ss->tls.out = ss->tls.in + NBD_TLS_IN_BYTES;
 	if (nbd_tls_start(&ss->tls, s->credentials)) {
@@ -113,6 +105,18 @@ bool nbd_tls_session_has_output(const struct nbd_session *ss)
 	struct iovec iov;
 
 	return ss->tls.ssl && ss->conn.state != NBD_DEAD && nbd_tls_send_iov(&ss->tls, &iov);
+}
+
+void nbd_tls_session_trim(struct nbd_session *ss)
+{
+	struct nbd_tls *t = &ss->tls;
+	uint32_t in = t->ssl && t->in_head < t->in_tail ? t->in_tail : 0;
+	uint32_t out = t->ssl && t->out_head < t->out_tail ? t->out_tail : 0;
+
+	if (!t->in)
+		return;
+	blk_discard(ss->server->env.blk, t->in + in, NBD_TLS_IN_BYTES - in);
+	blk_discard(ss->server->env.blk, t->out + out, NBD_TLS_OUT_BYTES - out);
 }
 
 void nbd_tls_session_end(struct nbd_session *ss)

@@ -22,7 +22,7 @@ static bool has_refused_sibling(const struct nbd_session *ss)
 {
 	const struct nbd_server *s = ss->server;
 
-	for (const struct nbd_session *o = s->sessions; o < s->sessions + s->sessions_max; o++)
+	for (const struct nbd_session *o = s->sessions; o < s->sessions + s->nsessions; o++)
 		if (is_sibling(o, ss) && o->is_old_writer)
 			return true;
 	return false;
@@ -56,7 +56,7 @@ void nbd_writer_admit(struct nbd_session *ss)
 
 void nbd_server_verify_writers(struct nbd_server *s)
 {
-	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->sessions_max; ss++)
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++)
 		if (ss->fd >= 0 && ss->conn.begun && ss->identity.is_process)
 			recall_writer(ss);
 }
@@ -103,7 +103,7 @@ static bool has_process_finished(struct nbd_session *ss)
 	struct nbd_server *s = ss->server;
 	bool is_last = true;
 
-	for (struct nbd_session *o = s->sessions; o < s->sessions + s->sessions_max; o++) {
+	for (struct nbd_session *o = s->sessions; o < s->sessions + s->nsessions; o++) {
 		if (!is_sibling(o, ss) || o->conn.state < NBD_COMMAND)
 			continue;
 		o->use = use > o->use ? use : o->use;

@@ -157,6 +157,7 @@ int main(int argc, char **argv)
 			    .addr.ss_family = AF_INET};
 	struct loop_hook hook = {.fn = end_turn, .busy = has_work};
 	struct loop_signals signals = {.fn = on_signal};
+	struct loop_calls calls;
 	char why[NBD_WHY];
 	unsigned tries = 0;
 	int err;
@@ -177,6 +178,8 @@ int main(int argc, char **argv)
 		fprintf(stderr, "%s\n", why);
 		return 1;
 	}
+	loop_calls_init(&calls, &loop);
+	o.cfg.calls = &calls;
 	o.cfg.tcp_tls = o.cfg.credentials && !o.tls_optional;
 	do
 		err = nbd_server_open(&server, &loop, &blk, &o.cfg, why);
@@ -195,6 +198,7 @@ int main(int argc, char **argv)
 		;
 	nbd_server_close(server);
 	nbd_credentials_close(o.cfg.credentials);
+	loop_calls_free(&calls);
 	loop_signals_stop(&signals);
 	loop_free(&loop);
 	blk_free(&blk);

@@ -70,6 +70,7 @@ void turns(struct fixture *f, unsigned n)
 			continue;
 		blk_run(&f->blk);
 		nbd_server_run(f->server);
+		blk_end_turn(&f->blk);
 	}
 }
 

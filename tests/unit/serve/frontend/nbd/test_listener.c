@@ -45,6 +45,7 @@ static void open_server(struct fixture *f, struct sockaddr_storage *tcp)
 {
 	static struct blk unused; /* no client gets as far as a request */
 
+	unused.cfg.pages = &system_pages;
 	list_init(&unused.channels);
 	f->cfg.callbacks = (struct nbd_callbacks){f, is_allowed, note_line};
 	f->cfg.conns_max = 64;

@@ -208,8 +208,6 @@ int worker_new(struct worker **out, const struct worker_config *cfg)
 	w->cfg = *cfg;
 	w->daemon.turn = run_turn;
 	list_init(&w->volumes);
-	list_init(&w->abandoned);
-	look_ups_init(&w->look_ups);
 	loop_tasks_init(&w->tasks, &w->daemon.loop);
 	loop_task_init(&w->report, &w->tasks, tell_service);
 	hub_init(&w->hub, &w->daemon.loop, cfg->conf, cfg->is_for_many);
@@ -237,9 +235,6 @@ void worker_free(struct worker *w)
 	admin_close(w->admin);
 	LIST_FOR_EACH_SAFE (struct worker_volume, v, &w->volumes, link)
 		worker_volume_free(v);
-	LIST_FOR_EACH_SAFE (struct worker_volume, v, &w->abandoned, link)
-		if (look_up_poll(&v->look_up))
-			worker_volume_free(v);
 	hub_free(&w->hub);
 	daemon_free(&w->daemon);
 	export_wait_for_unmaps();

@@ -17,17 +17,16 @@ struct worker {
 	struct worker_config cfg;
 	char name[XBD_NAME_MAX + 1];
 	struct list volumes;
-	struct list abandoned; /* removed ones whose look-up still runs */
 	unsigned nvolumes;
-	unsigned nactive; /* those that have not failed */
-	struct look_ups look_ups;
+	unsigned nactive;  /* those that have not failed */
+	uint64_t retry_at; /* the latest that a waiting volume has been given */
 	struct admin *admin;
 	struct loop_task report; /* to the service manager */
 	bool is_ready, has_locked_memory;
 	int result;
 };
 
-enum worker_phase { PHASE_LOOKING_UP, PHASE_WAITING, PHASE_OPEN, PHASE_FAILED, PHASE_ABANDONED };
+enum worker_phase { PHASE_LOOKING_UP, PHASE_WAITING, PHASE_OPEN, PHASE_FAILED };
 
 struct worker_volume {
 	struct loop_task task;
@@ -39,7 +38,6 @@ struct worker_volume {
 	char label[XBD_NAME_MAX + 1]; /* its name in paths and in the log */
 	bool is_stopping;
 	bool is_optional; /* a failure is only for the command that has added it */
-	bool is_given;	  /* `args` come from export_run, and nothing is looked up */
 	struct export_args args;
 
 	struct volume *watcher; /* PHASE_WAITING; NULL = it waits for retry_at */
@@ -50,8 +48,7 @@ struct worker_volume {
 	uint32_t notes[LOOK_UP_NOTES_MAX]; /* checksums of those in the log */
 
 	struct log_source log;
-	struct xbd_conf conf; /* with its own socket paths */
-	struct look_up look_up;
+	struct look_up *look_up; /* NULL: it has failed, or `args` come from export_run */
 	char name[];
 };
 
@@ -87,7 +84,7 @@ struct worker_volume *worker_volume_new(struct worker *w, const struct worker_re
 					const struct export_args *given);
 void worker_volume_stop(struct worker_volume *v);
 enum worker_state worker_volume_state(const struct worker_volume *v);
-/* Only one that has failed, or is abandoned and has no thread. */
+/* Only one that has failed; the others free themselves. */
 void worker_volume_free(struct worker_volume *v);
 
 /* worker_admin.c. An error is logged. */

@@ -6,6 +6,7 @@
 
 #include "base/crc32c.h"
 #include "base/guard.h"
+#include "base/minmax.h"
 #include "base/time.h"
 #include "control/query/look_up.h"
 #include "serve/export/private.h"
@@ -13,6 +14,8 @@
 #include "volume/notice.h"
 
 #define RETRY_NS NS_S
+#define RETRY_GAP_NS                                                                               \
+	(25 * NS_MS) /* between the retries of all volumes, so that they leave CPU time */
 
 static bool is_alone(const struct worker_volume *v)
 {
@@ -36,19 +39,23 @@ static void end_wait(struct worker_volume *v)
 	v->why[0] = 0;
 }
 
+static void drop_look_up(struct worker_volume *v)
+{
+	if (v->look_up)
+		loop_call_free(&v->look_up->call);
+	v->look_up = NULL;
+}
+
 void worker_volume_free(struct worker_volume *v)
 {
-	XBD_ASSERT(v->phase == PHASE_FAILED || v->phase == PHASE_ABANDONED);
-	if (v->phase == PHASE_FAILED)
-		v->worker->nvolumes--;
+	XBD_ASSERT(v->phase == PHASE_FAILED);
+	v->worker->nvolumes--;
 	loop_task_wake(&v->worker->report);
 	list_remove(&v->link);
-	loop_task_cancel(&v->task);
-	look_up_free(&v->look_up);
 	free(v);
 }
 
-/* A failure stays in the list, with its cause. Other volumes are freed by their next run. */
+/* A failure stays in the list, with its cause. Otherwise v is freed. */
 static void end_volume(struct worker_volume *v, int err)
 {
 	struct worker *w = v->worker;
@@ -59,30 +66,37 @@ static void end_volume(struct worker_volume *v, int err)
 	w->nactive--;
 	loop_task_wake(&w->report);
 	loop_task_cancel(&v->task);
-	if (has_failed) {
-		v->phase = PHASE_FAILED;
-		look_up_free(&v->look_up);
-		return;
-	}
-	v->phase = PHASE_ABANDONED;
-	w->nvolumes--;
-	list_remove(&v->link);
-	list_append(&w->abandoned, &v->link);
-	loop_task_wake(&v->task);
+	drop_look_up(v);
+	v->phase = PHASE_FAILED;
+	if (!has_failed)
+		worker_volume_free(v);
+}
+
+static void refuse(struct worker_volume *v, int err, const char *why)
+{
+	end_wait(v);
+	snprintf(v->why, sizeof(v->why), "%s", why);
+	if (is_alone(v))
+		v->request.hooks->refuse(v->request.ctx, err, why);
+	else
+		log_warn("%s", why);
+	end_volume(v, -ECANCELED);
 }
 
 /* An export that a host starts by itself waits: the volume may have moved while it was down. */
 static void begin_look_up(struct worker_volume *v, unsigned timeout_ms)
 {
 	const struct worker_request *r = &v->request;
-	struct look_up *l = &v->look_up;
+	struct volume_opening *o = &v->look_up->opening;
 
-	l->opening = (struct volume_opening){r->name, r->waits ? OPENER_WAITING : OPENER_IF_FREE,
-					     timeout_ms, .with_older = true};
-	if (l->stands_by || r->takes_over || (r->declares_lost && !r->waits))
-		l->opening.opener = OPENER_FORCED;
-	set_phase(v, PHASE_LOOKING_UP);
-	look_up_begin(l, false);
+	o->opener = r->waits ? OPENER_WAITING : OPENER_IF_FREE;
+	if (v->look_up->stands_by || r->takes_over || (r->declares_lost && !r->waits))
+		o->opener = OPENER_FORCED;
+	o->timeout_ms = timeout_ms;
+	o->is_refused = o->is_admitted = false;
+	v->retry_at = 0;
+	set_phase(v, PHASE_WAITING);
+	loop_task_wake(&v->task);
 }
 
 /* A note that each attempt repeats is logged once. */
@@ -101,7 +115,7 @@ static void log_note(struct worker_volume *v, const char *text)
 
 static void report_notes(struct worker_volume *v)
 {
-	char **notes = v->look_up.notes;
+	char **notes = v->look_up->notes;
 
 	for (unsigned i = 0; i < LOOK_UP_NOTES_MAX && notes[i]; i++) {
 		if (is_alone(v) && !v->request.waits)
@@ -115,12 +129,16 @@ static void report_notes(struct worker_volume *v)
 
 static void report_wait(struct worker_volume *v, bool is_normal, const char *why)
 {
+	struct hub *hub = &v->worker->hub;
 	char text[CLUSTER_WHY_MAX + 16];
 
 	memcpy(v->why, why, sizeof(v->why));
 	/* first, so that status agrees with a log line as soon as that appears */
 	export_report_wait(v->worker, &v->waiting, is_normal, why);
-	notice_set_waiting(&v->notice, &v->conf, v->name, is_normal ? NULL : why);
+	if (!is_normal && !v->notice && hub_notices(hub))
+		v->notice = notice_new(hub_notices(hub), hub->conf, v->name);
+	if (v->notice)
+		notice_set_waiting(&v->notice, hub->conf, v->name, is_normal ? NULL : why);
 	snprintf(text, sizeof(text), "%s: waiting", why);
 	if (v->request.waits)
 		log_info("%s", why);
@@ -132,7 +150,7 @@ static void report_wait(struct worker_volume *v, bool is_normal, const char *why
 
 static struct volume_config make_config(struct worker_volume *v)
 {
-	struct volume_config cfg = volume_plan_config(&v->look_up.plan, &v->conf);
+	struct volume_config cfg = volume_plan_config(&v->look_up->plan, &v->look_up->conf);
 
 	cfg.hub = &v->worker->hub;
 	cfg.task = &v->task;
@@ -141,9 +159,10 @@ static struct volume_config make_config(struct worker_volume *v)
 
 static void begin_wait(struct worker_volume *v)
 {
-	struct look_up *l = &v->look_up;
+	struct look_up *l = v->look_up;
 	bool is_owned = l->plan.shards && (l->err == -EBUSY || l->err == -XBD_EINUSE);
 	struct volume_config cfg = make_config(v);
+	struct worker *w = v->worker;
 
 	if (is_owned)
 		cluster_fail(&l->cl, l->err, "another %s uses volume %s: waiting until it stops",
@@ -151,36 +170,30 @@ static void begin_wait(struct worker_volume *v)
 	if (strcmp(v->why, l->cl.why))
 		report_wait(v, is_owned || l->err == -EMEDIUMTYPE, l->cl.why);
 	if (is_owned && l->err == -EBUSY)
-		v->watcher =
-			volume_begin_watch(&v->worker->daemon.loop, &cfg, TAKE_OVER_SILENCE_MS);
-	v->retry_at = daemon_now(&v->worker->daemon) + RETRY_NS;
+		v->watcher = volume_begin_watch(&w->daemon.loop, &cfg, TAKE_OVER_SILENCE_MS);
+	if (!v->watcher)
+		v->retry_at = w->retry_at =
+			max_u64(daemon_now(&w->daemon) + RETRY_NS, w->retry_at + RETRY_GAP_NS);
 	set_phase(v, PHASE_WAITING);
 	loop_task_wake(&v->task);
 }
 
 static void continue_wait(struct worker_volume *v)
 {
+	int err;
+
 	if (v->watcher && volume_continue_watch(v->watcher))
 		return;
 	if (!v->watcher && daemon_now(&v->worker->daemon) < v->retry_at) {
 		loop_task_wake_at(&v->task, v->retry_at);
 		return;
 	}
-	set_phase(v, PHASE_LOOKING_UP);
-	/* An owner that has gone makes this as urgent as a first attempt. */
-	look_up_begin(&v->look_up, !v->watcher);
 	volume_end_watch(v->watcher);
 	v->watcher = NULL;
-}
-
-static void refuse(struct worker_volume *v, int err, const char *why)
-{
-	snprintf(v->why, sizeof(v->why), "%s", why);
-	if (is_alone(v))
-		v->request.hooks->refuse(v->request.ctx, err, why);
-	else
-		log_warn("%s", why);
-	end_volume(v, -ECANCELED);
+	set_phase(v, PHASE_LOOKING_UP);
+	err = loop_call_start(&v->worker->hub.calls, &v->look_up->call);
+	if (err)
+		refuse(v, err, err == -ENOMEM ? "out of memory" : "too many open files");
 }
 
 static void open_export(struct worker_volume *v)
@@ -195,7 +208,7 @@ static void open_export(struct worker_volume *v)
 static void plan_export(struct worker_volume *v)
 {
 	const struct worker_request *r = &v->request;
-	const struct look_up *l = &v->look_up;
+	const struct look_up *l = v->look_up;
 	bool yields = l->opening.opener == OPENER_WAITING && !r->declares_lost;
 	struct volume_config *cfg = &v->args.volume;
 
@@ -217,7 +230,7 @@ static void plan_export(struct worker_volume *v)
 static void finish_look_up(struct worker_volume *v)
 {
 	const struct worker_request *r = &v->request;
-	struct look_up *l = &v->look_up;
+	struct look_up *l = v->look_up;
 
 	report_notes(v);
 	if (l->is_worth_waiting) {
@@ -242,8 +255,8 @@ static void finish_look_up(struct worker_volume *v)
 
 static void finish_export(struct worker_volume *v)
 {
-	unsigned timeout_ms = v->look_up.opening.timeout_ms;
-	bool may_restart = !v->is_given && !v->is_stopping;
+	unsigned timeout_ms = v->look_up ? v->look_up->opening.timeout_ms : 0;
+	bool may_restart = v->look_up && !v->is_stopping;
 	int err = v->export->err;
 
 	v->is_optional &= !v->export->accepts;
@@ -267,7 +280,6 @@ static void finish_export(struct worker_volume *v)
 
 static void give_up(struct worker_volume *v)
 {
-	(void)look_up_cancel(&v->look_up);
 	end_wait(v);
 	log_info("stopped");
 	end_volume(v, 0);
@@ -281,14 +293,11 @@ static void run_volume(struct loop_task *t)
 	if (v->phase == PHASE_OPEN) {
 		if (export_step(v->export))
 			finish_export(v);
-	} else if (v->phase == PHASE_ABANDONED) {
-		if (look_up_poll(&v->look_up))
-			worker_volume_free(v);
 	} else if (v->is_stopping) {
 		give_up(v);
 	} else if (v->phase == PHASE_WAITING) {
 		continue_wait(v);
-	} else if (look_up_poll(&v->look_up)) {
+	} else if (loop_call_take(&v->look_up->call)) {
 		finish_look_up(v);
 	}
 	log_select(NULL);
@@ -296,7 +305,7 @@ static void run_volume(struct loop_task *t)
 
 void worker_volume_stop(struct worker_volume *v)
 {
-	XBD_ASSERT(v->phase != PHASE_FAILED && v->phase != PHASE_ABANDONED);
+	XBD_ASSERT(v->phase != PHASE_FAILED);
 	v->is_stopping = true;
 	if (v->export)
 		export_stop(v->export);
@@ -327,19 +336,21 @@ static void name_socket(char path[CONF_PATH_MAX], const char *label, const char 
 		snprintf(path + len, CONF_PATH_MAX - len, "%s.%s", label, suffix);
 }
 
-static void init_look_up(struct worker_volume *v)
+static bool make_look_up(struct worker_volume *v)
 {
-	struct look_up *l = &v->look_up;
+	struct look_up *l = look_up_new(&v->worker->hub, &v->task, v->name);
 
-	l->all = &v->worker->look_ups;
-	l->task = &v->task;
-	l->cl.conf = &v->conf;
-	l->cl.command = "export";
+	v->look_up = l;
+	if (!l)
+		return false;
+	name_socket(l->conf.export.unix_socket, v->label, "nbd");
+	name_socket(l->conf.export.vhost_user, v->label, "vhost");
 	l->waits = v->request.waits;
 	l->stands_by = v->request.stands_by;
 	l->declares_lost = v->request.declares_lost;
 	/* The unit of a deleted volume must not block the boot: it fails and retries. */
 	l->needs_record = is_alone(v) && getenv("NOTIFY_SOCKET");
+	return true;
 }
 
 struct worker_volume *worker_volume_new(struct worker *w, const struct worker_request *r,
@@ -354,17 +365,16 @@ struct worker_volume *worker_volume_new(struct worker *w, const struct worker_re
 	v->request.name = memcpy(v->name, r->name, strlen(r->name) + 1);
 	view_plan_label(r->name, v->label);
 	v->log.name = v->label;
-	v->conf = *w->cfg.conf;
-	name_socket(v->conf.export.unix_socket, v->label, "nbd");
-	name_socket(v->conf.export.vhost_user, v->label, "vhost");
-	v->waiting = (struct waiting){v->conf.run_dir, v->label};
+	v->waiting = (struct waiting){w->cfg.conf->run_dir, v->label};
 	loop_task_init(&v->task, &w->tasks, run_volume);
-	init_look_up(v);
+	if (!given && !make_look_up(v)) {
+		free(v);
+		return NULL;
+	}
 	list_append(&w->volumes, &v->link);
 	w->nvolumes++;
 	w->nactive++;
 	loop_task_wake(&w->report);
-	v->is_given = given;
 	if (!given) {
 		begin_look_up(v, LOOK_UP_QUICK_MS);
 		return v;

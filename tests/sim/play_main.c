@@ -188,10 +188,10 @@ static void find_missing(struct score *score)
 {
 	for (unsigned i = 0; i < XBD_RULE_CONTROL; i++) {
 		/* Scripts have one shard: A21 is tested in unit/engine/coordinator/test_leases.c,
-		 * K4 by seeds, W4 in test_slow_members.c. They have no owner that ignores marks:
-		 * see k14 in elsewhere.txt. */
+		 * K4 by seeds, W4 and A21_AWAKE in test_slow_members.c. They have no owner that
+		 * ignores marks: see k14 in elsewhere.txt. */
 		if (score->rules[i] || i == XBD_RULE_A21_ALL_SHARDS || i == XBD_RULE_K4_JUMP ||
-		    i == XBD_RULE_K14_MARK || i == XBD_RULE_W4_BACKOFF)
+		    i == XBD_RULE_K14_MARK || i == XBD_RULE_W4_BACKOFF || i == XBD_RULE_A21_AWAKE)
 			continue;
 		printf("no script for %s\n", ablate_name((enum xbd_rule)i));
 		score->failed++;

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* One member is slower than the others for good, by as much as the manual allows, or by more. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
+#include "engine/coordinator/history.h"
 #include "mstore.h"
 #include "steady.h"
 #include "tests/by_length.h"
@@ -160,11 +162,49 @@ static void a_member_beyond_the_limits_causes_ever_fewer_epochs(void **state)
 	assert_in_range(epochs_opened, 60, 200);
 }
 
+static unsigned unconfirmed;
+
+/* The last owner's write to the first shard makes that one open a round trip later. */
+static void reopen_without_requests(struct sim *s)
+{
+	s->host[0].far_ns = link_ms * MS / 2;
+	depth = 1;
+	start_export(s);
+	while (!client.done)
+		steady_run(s, &client, 10);
+	cohost_kill(client.host, "restart");
+	start_export(s);
+	steady_run(s, NULL, 8000);
+	if (!co_is_resting(client.host->co))
+		sim_fail(s, "the volume is not idle");
+	unconfirmed += co_find_book(client.host->co) == -EAGAIN;
+}
+
+static unsigned count_unconfirmed(void)
+{
+	struct options o = steady_options(1, 2);
+
+	o.idle_ms = 20; /* an opening may also outlast the default */
+	unconfirmed = 0;
+	for (link_ms = 110; link_ms <= 200; link_ms += 10)
+		steady_cluster_with(&o, link_ms, reopen_without_requests);
+	return unconfirmed;
+}
+
+static void a_slow_opening_is_confirmed_before_the_volume_is_idle(void **state)
+{
+	assert_int_equal(count_unconfirmed(), 0);
+	guard_switch_off("A21_AWAKE");
+	assert_int_not_equal(count_unconfirmed(), 0);
+	guard_switch_on("A21_AWAKE");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_slow_member_counts_after_a_few_epochs),
 		cmocka_unit_test(a_member_beyond_the_limits_causes_ever_fewer_epochs),
+		cmocka_unit_test(a_slow_opening_is_confirmed_before_the_volume_is_idle),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

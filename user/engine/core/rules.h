@@ -50,6 +50,7 @@
 	X(B2_ORDER, "a lower version never replaces a higher one")                                 \
 	X(B3_CAS, "a repair applies only to the version it expects")                               \
 	X(A21_ALL_SHARDS, "requests start only once the owner has held all shards at one time")    \
+	X(A21_AWAKE, "... and the volume does not become idle before that")                        \
 	X(B4_WHOLE, "an operation is applied only when all blocks are there and right")            \
 	X(B3_LIMIT, "a repair of a range replaces no version above the highest one listed")        \
 	X(C9_NACK, "a version is dropped only if enough stores never had it")                      \

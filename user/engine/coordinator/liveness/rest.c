@@ -39,6 +39,8 @@ bool co_is_quiet(const struct co *co)
 {
 	if (co->operations.used || co->waiting.first || co->base.held.first || co->cfg.yields)
 		return false;
+	if (co->confirmed != CO_CONFIRMED && XBD_RULE(A21_AWAKE))
+		return false; /* that needs leases, which an idle volume never gets */
 	for (uint32_t i = 0; i < co->cfg.nshards; i++)
 		if (!is_shard_quiet(&co->shards[i]))
 			return false;

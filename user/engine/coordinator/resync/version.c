@@ -193,15 +193,25 @@ static uint64_t find_later_write(const struct co_shard *sh, const struct co_job 
 	return 0;
 }
 
-/* An opening that has started over for a missing copy also waits, briefly, for the learners. */
-static bool awaits_learner(const struct co_shard *sh, const struct co_job *j)
+/* Was it synced in the epoch of v or later, so that it may have a good copy? */
+static bool may_hold(const struct co_replica *r, uint64_t v)
+{
+	return r->identity.promised.synced >= XBD_VER_EPOCH(v) && XBD_RULE(C22_LATE_COPY);
+}
+
+/*
+ * Without a good copy of v, an opening waits briefly for the list of a learner that may hold one.
+ * If it has started over for a missing copy, it waits for all learners.
+ */
+static bool awaits_learner(const struct co_shard *sh, const struct co_job *j, uint64_t v)
 {
 	const struct co_recovery *rc = &sh->recovery;
 
-	if (rc->gather_ns == GATHER_NS || sh->co->now >= rc->majority_at + rc->gather_ns + STUCK_NS)
+	if (sh->co->now >= rc->majority_at + AWAIT_NS + STUCK_NS) /* promises may take AWAIT_NS */
 		return false;
 	FOR_BITS (i, co_slots_promised(sh) & co_slots_of_members(sh))
-		if (!(j->ask >> i & 1) && !sh->replica[i].link.failed_at)
+		if (!(j->ask >> i & 1) && !sh->replica[i].link.failed_at &&
+		    (rc->gather_ns > GATHER_NS || may_hold(&sh->replica[i], v)))
 			return true;
 	return false;
 }
@@ -257,7 +267,7 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
 			co_want_new_epoch(sh);
 			return false;
 		}
-		if (awaits_learner(sh, j))
+		if (awaits_learner(sh, j, v))
 			return false;
 		if (is_known_complete(sh, v) && XBD_RULE(C9_NACK))
 			break;

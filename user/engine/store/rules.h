@@ -53,6 +53,7 @@
 	X(H5_TOMBSTONE, "a table page records the loss of its chain until the list of cuts does")  \
 	X(H6_REFILL, "the first seal after a loss is refused: its fill may be older")              \
 	X(H7_MOVED, "the old chain of a moved table page is free when the directory is durable")   \
+	X(H8_REVIEW, "damage is looked for again when a repair of history reaches its table page") \
 	X(M1_CHAINS, "the space map marks new chains before a table page names them")              \
 	X(M1_RECORDS, "the slots of replayed records are in use")                                  \
 	X(M2_UNMERGED, "an unmerged store frees no slot of a version that loses")                  \

@@ -280,6 +280,63 @@ static bool a_failed_write_keeps_the_space_map(void)
 	return rig.st->recovery.spacemap && is_whole(10);
 }
 
+static uint64_t drop_map_and_stamps(struct disk_op *op)
+{
+	return ((const struct fmt_page *)op->buf)->magic == SPACEMAP_MAGIC ? FAKEDISK_DROP
+									   : divert(op);
+}
+
+/* Recovery drops the record, but an unfinished checkpoint has put the write into a table page. */
+static bool the_slot_of_a_dropped_write_stays_in_use(void)
+{
+	struct fmt_page data[FMT_PAGE / sizeof(struct fmt_page) + 1];
+	uint64_t slot;
+
+	(void)get(0);
+	fill((uint8_t *)data, BUSY, 0, 20);
+	drop(data->magic, 1);
+	put(0, 20);
+	slot = table_get(rig.st, shard_find(rig.st, BUSY), 0).slot;
+	fakedisk_divert(rig.fd, drop_map_and_stamps); /* the crash comes before both */
+	begin_checkpoint();
+	fakedisk_divert(rig.fd, divert);
+	restart();
+	assert_true(rig.st->recovery.spacemap && has_found(FINDING_TAIL_TORN));
+	if (slots_is_free(rig.st, slot))
+		return false;
+	return get(0).ver == 20 && get(0).flags == XBD_F_BAD;
+}
+
+/* --- history --- */
+
+/* No further table page may change in memory, so the write and the KEEP are deltas. */
+static bool a_repaired_cut_is_no_longer_damaged(void)
+{
+	uint8_t data[XBD_BLOCK_SIZE] __attribute__((aligned(XBD_BLOCK_SIZE)));
+	uint32_t crc;
+	struct store_op keep = {
+		.kind = STORE_KEEP, .shard = BUSY, .ver = 10, .cut = 15, .buf = data, .crc = &crc};
+
+	fill(data, BUSY, 0, 10);
+	crc = crc32c_block(BUSY, 0, 10, data);
+	assert_int_equal(rig_cut(&rig, BUSY, 15, 0) ?: rig_cut(&rig, BUSY, 15, STORE_F_SEAL), 0);
+	(void)get(0);
+	fakedisk_rot(rig.fd,
+		     slot_offset(rig.st, table_get(rig.st, shard_find(rig.st, BUSY), 0).slot),
+		     FMT_PAGE);
+	assert_int_equal(get(0).flags, XBD_F_BAD);
+	checkpoint();
+	for (uint32_t page = 1; rig.st->tables->changed < rig.st->tables->changed_max; page++) {
+		(void)get(page);
+		put(page, 20);
+	}
+	put(0, 20);
+	assert_int_equal(rig_do(&rig, &keep), 0);
+	rig_idle(&rig);
+	checkpoint();
+	return !store_has_damaged_history(rig.st, BUSY);
+}
+
 #define SCENARIO(f, openings, rule)                                                                \
 	{                                                                                          \
 #f, f, openings, #rule                                                             \
@@ -328,6 +385,8 @@ static struct scenario {
 	SCENARIO(unreadable_superblocks_record_no_loss, BY_TABLES, V8_READ),
 	SCENARIO(two_readable_superblocks_record_a_loss, BY_TABLES, END),
 	SCENARIO(a_failed_write_keeps_the_space_map, BY_SPACEMAP, END),
+	SCENARIO(the_slot_of_a_dropped_write_stays_in_use, BY_SPACEMAP, M1_RECORDS),
+	SCENARIO(a_repaired_cut_is_no_longer_damaged, BY_TABLES, H8_REVIEW),
 };
 
 static void play(void **state)

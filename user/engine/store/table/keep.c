@@ -81,6 +81,10 @@ void keep_item(struct store *st, const struct keeper *to, const struct fmt_kept 
 		add(st, to, k, true);
 	else if (!to->log)
 		give_data(st, k);
+	/* As a delta, a KEEP follows the write that has just marked the cuts as damaged again. */
+	if (to->cuts && to->cuts->damaged && !to->log && k->kind == KEPT_REMOVE &&
+	    STORE_RULE(H8_REVIEW))
+		cuts_want_walk(st, to->cuts, 0);
 }
 
 bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const struct entry *loser,

@@ -84,10 +84,29 @@ static void compare_entry(struct mdisk *d, struct cut *c, uint32_t block,
 	c->is_known[n] = true;
 }
 
+/*
+ * A disk has damaged a block, the other copy is on a store that is not synced, and a snapshot is
+ * taken. The owner has then given a placeholder to an intact store. History is filled after the
+ * live data, so a write may replace the good copy before its store has the cut.
+ */
+static void note_lost_block(struct mdisk *d, const struct cut *c, uint32_t block,
+			    const struct xbd_list_entry *e)
+{
+	struct sim *s = d->sim;
+	bool is_placeholder = e->flags & XBD_F_BAD && e->ver && !e->crc;
+
+	if (is_placeholder && s->opt.erratic && !erratic_has_struck(d) && s->members & ~c->sealed &&
+	    !s->destroyed.is_overwritten)
+		(void)destroy_note(s, s->shard_base[c->shard] + block - s->first_block);
+}
+
 void cuts_note_view(struct mdisk *d, unsigned shard, uint64_t cut, uint32_t block,
 		    const struct xbd_list_entry *e)
 {
-	compare_entry(d, find_cut(d->sim, shard, cut), block, e);
+	struct cut *c = find_cut(d->sim, shard, cut);
+
+	compare_entry(d, c, block, e);
+	note_lost_block(d, c, block, e);
 }
 
 static void compare_model(struct mdisk *d, struct cut *c, uint32_t block, uint32_t count)

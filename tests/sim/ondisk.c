@@ -9,19 +9,29 @@
 /* tests/unit/engine/store/audit.c, which is compiled with the real store. */
 const char *audit(const struct rstore *st, int bad);
 extern void (*audit_peek)(const struct disk *disk, uint64_t offset, void *buf);
+extern void (*audit_peek_stale)(const struct disk *disk, uint64_t offset, void *buf);
 extern uint32_t audit_pages_with_history;
 #define BAD_TABLE 2 /* its AUDIT_BAD_TABLE */
 
-static void peek(const struct disk *disk, uint64_t offset, void *buf)
+static void peek_stale(const struct disk *disk, uint64_t offset, void *buf)
 {
-	const struct fdisk *fd = (const struct fdisk *)disk;
-	const struct fpage *p = &fd->page[offset / FD_PAGE];
-	const uint8_t *now = p->intended ?: p->now; /* only a scrub finds faults in unread pages */
+	const uint8_t *now = ((const struct fdisk *)disk)->page[offset / FD_PAGE].now;
 
 	if (now)
 		memcpy(buf, now, FD_PAGE);
 	else
 		memset(buf, 0, FD_PAGE);
+}
+
+/* Only a scrub finds faults in unread pages. */
+static void peek(const struct disk *disk, uint64_t offset, void *buf)
+{
+	const uint8_t *intended = ((const struct fdisk *)disk)->page[offset / FD_PAGE].intended;
+
+	if (intended)
+		memcpy(buf, intended, FD_PAGE);
+	else
+		peek_stale(disk, offset, buf);
 }
 
 static unsigned count_journal_writes(const struct fdisk *fd)
@@ -75,6 +85,7 @@ static bool has_cuts(const struct mdisk *d)
 const char *ondisk_audit(const struct sim *s)
 {
 	audit_peek = peek;
+	audit_peek_stale = peek_stale;
 	for (unsigned i = 0; i < NODES_MAX; i++) {
 		const struct store *st = s->host[i].store;
 		const char *why = st && st->real ? audit(st->real, BAD_TABLE) : NULL;

@@ -109,12 +109,17 @@ static void shadow_blocks(struct mdisk *d, unsigned k, const struct store_op *op
 	}
 }
 
-/* An erratic disk may lose a repair, on which nothing relies yet, or a write that it notes. */
+/*
+ * An erratic disk may lose a write that its store notes. Nothing relies yet on a repair, or on a
+ * write of an epoch in which the store is not synced.
+ */
 static bool may_revert(const struct mdisk *d, unsigned k, uint32_t block)
 {
 	const struct mblock *b = mdisk_block(d, k, block);
 
-	return b->is_repaired ? erratic_has_struck(d) : erratic_has_noted(d, k, block, b->ver);
+	if (b->is_repaired || XBD_VER_EPOCH(b->ver) > d->shard[k].state.synced)
+		return erratic_has_struck(d);
+	return erratic_has_noted(d, k, block, b->ver);
 }
 
 static void shadow_list(struct mdisk *d, unsigned k, const struct store_op *op)

@@ -29,6 +29,7 @@ static const char *audit_entry(const struct store *st, const struct entry *e, ui
 }
 
 void (*audit_peek)(const struct disk *disk, uint64_t offset, void *buf);
+void (*audit_peek_stale)(const struct disk *disk, uint64_t offset, void *buf);
 
 /* The page without its deltas: from memory or, what a reader would get, from the disk. */
 static const char *get_page(const struct store *st, uint32_t ext, uint32_t page,
@@ -52,6 +53,10 @@ static const char *get_page(const struct store *st, uint32_t ext, uint32_t page,
 	if (x->estimated && !bitmap_test(x->uneven, page) && !page_is_current(st, ext, page, t))
 		audit_peek(st->disk, page_offset(st, ext, page, bitmap_test(x->second_first, page)),
 			   t);
+	if (audit_peek_stale && !page_is_current(st, ext, page, t))
+		audit_peek_stale(st->disk,
+				 page_offset(st, ext, page, !bitmap_test(x->second_first, page)),
+				 t);
 	return page_is_current(st, ext, page, t) ? NULL : "a table page is damaged";
 }
 

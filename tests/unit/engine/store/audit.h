@@ -13,6 +13,11 @@ enum audit_bad {
 
 /* Reads a page of the store's disk at once; to be set where not all tables are in memory. */
 extern void (*audit_peek)(const struct disk *disk, uint64_t offset, void *buf);
+/*
+ * Optional, if audit_peek hides writes that the disk has dropped: reads what the disk really holds.
+ * A store that has lost its stamps demotes its shards, and takes such table pages as they are.
+ */
+extern void (*audit_peek_stale)(const struct disk *disk, uint64_t offset, void *buf);
 
 /* Out: how many table pages had history in the last audit. */
 extern uint32_t audit_pages_with_history;

@@ -38,10 +38,10 @@ void blk_end_turn(struct blk *b)
 	if (!g)
 		return;
 	if (t->credit != t->granted && g->last != b) {
-		g->shared_until = g->last ? blk_now(b) + SHARED_NS : 0;
+		g->shared_until = g->last ? *b->cfg.now_ns + SHARED_NS : 0;
 		g->last = b;
 	}
-	t->credit = t->granted = blk_now(b) < g->shared_until ? SHARED_CREDIT : ALONE_CREDIT;
+	t->credit = t->granted = *b->cfg.now_ns < g->shared_until ? SHARED_CREDIT : ALONE_CREDIT;
 	t->favored = ch = LIST_FIRST(struct blk_channel, &t->yielded, yield_link);
 	if (!ch)
 		return;

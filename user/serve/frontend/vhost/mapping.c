@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/minmax.h"
+#include "sys/io/pages.h"
 #include "sys/io/thread.h"
 
 #define STEP_BYTES (16u << 20) /* the kernel unmaps this much in about a millisecond */
@@ -65,8 +66,7 @@ static void *unmap_ranges(void *unused)
 {
 	for (struct range *r; (r = take_range()); free(r)) {
 		for (size_t at = 0; at < r->bytes; at += STEP_BYTES)
-			(void)madvise(r->base + at, min_u64(r->bytes - at, STEP_BYTES),
-				      MADV_DONTNEED);
+			pages_discard(r->base + at, min_u64(r->bytes - at, STEP_BYTES));
 		munmap(r->base, r->bytes);
 	}
 	return NULL;

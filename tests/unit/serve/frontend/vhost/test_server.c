@@ -113,7 +113,7 @@ static void open_server(void)
 						.warn = keep_warning};
 	char why[UNIX_WHY];
 
-	strcpy(dir, "/tmp/xbd-vhost-XXXXXX");
+	snprintf(dir, sizeof(dir), "/tmp/xbd-vhost-XXXXXX");
 	assert_non_null(mkdtemp(dir));
 	snprintf(address.sun_path, sizeof(address.sun_path), "%s/sock", dir);
 	assert_int_equal(loop_init(&loop, 64, 8), 0);

@@ -220,11 +220,10 @@ static int reach(struct session *s, char *why, size_t why_size)
 	return 0;
 }
 
-static int reach_at(struct session *s, const char *verb, const char *key, char *why,
-		    size_t why_size)
+static int reach_at(struct session *s, const char *verb, const char *key, char *why, size_t size)
 {
 	on_step(verb, key);
-	return reach(s, why, why_size);
+	return reach(s, why, size);
 }
 
 static void lose_lease(struct session *s)
@@ -465,13 +464,14 @@ static int find_news(const struct session *s)
 	       (!s->has_watched || s->relayed != server.relayed ? META_RELAYED : 0);
 }
 
-static int watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
+static int watch(void *ctx, unsigned wait_ms, int wake_fd, char *why, size_t why_size)
 {
 	uint64_t end = world.now + wait_ms * NS_MS;
 	struct session *s = ctx;
 	int news;
 
-	while (!find_news(s) && !is_cancelled(s) && world.now < end) {
+	while (!find_news(s) && !is_cancelled(s) && world.now < end &&
+	       (wake_fd < 0 || descriptor_ready_at(wake_fd) > world.now)) {
 		if (!s->watcher) {
 			s->watcher = task_current();
 			s->next_watcher = server.watchers;

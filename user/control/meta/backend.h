@@ -80,6 +80,9 @@ struct meta_backend_ops {
 	/* As `list` and a `get` for each, in fewer round trips. May be NULL. */
 	int (*scan)(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
 		    size_t why_size);
+	/* As `scan` for the keys from `first` to `last`, with NULL for their texts. May be NULL. */
+	int (*scan_versions)(void *ctx, const char *first, const char *last, meta_found_fn *found,
+			     void *arg, char *why, size_t why_size);
 	/* As in lock.h; a NULL text releases the lock. All three are NULL if it is read-only. */
 	int (*lock)(void *ctx, const char *name, const char *text, char *why, size_t why_size);
 	int (*list_locks)(void *ctx, json_t *texts, char *why, size_t why_size);
@@ -89,8 +92,8 @@ struct meta_backend_ops {
 	/* As meta_list_members. May be NULL. */
 	int (*list_members)(void *ctx, unsigned timeout_ms, struct etcd_members *out, char *why,
 			    size_t why_size);
-	/* As meta_watch. NULL = changes are only found by reading. */
-	int (*watch)(void *ctx, unsigned wait_ms, char *why, size_t why_size);
+	/* As meta_await_news. NULL = changes are only found by reading. */
+	int (*watch)(void *ctx, unsigned wait_ms, int wake_fd, char *why, size_t why_size);
 };
 
 extern const struct meta_backend_ops meta_backend_file, meta_backend_etcd;

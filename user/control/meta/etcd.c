@@ -22,6 +22,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "control/meta/etcd_record.h"
+#include "control/meta/follow.h"
 #include "control/meta/lock.h"
 
 /* As they were at `revision`: a writer may have replaced them since. One that is missing or of
@@ -159,8 +160,34 @@ static int etcd_scan(void *ctx, const char *prefix, meta_found_fn *found, void *
 	return err;
 }
 
+static int etcd_scan_versions(void *ctx, const char *first, const char *last, meta_found_fn *found,
+			      void *arg, char *why, size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+	size_t skip = strlen(e->prefix), i, len;
+	json_t *answer, *pair;
+	/* A space sorts before all characters of names. */
+	int err = call_etcd(e, "kv/range",
+			    json_pack("{s:o, s:o, s:b}", "key", pack_key(e, first, ""), "range_end",
+				      pack_key(e, last, " "), "keys_only", true),
+			    &answer);
+
+	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
+	{
+		char *key = err ? NULL : etcd_unpack_bytes(json_object_get(pair, "key"), &len);
+
+		if (key && len > skip && strchr(key + skip, '/'))
+			err = found(arg, key + skip, NULL, version_of(pair));
+		else
+			err = err ?: -ENOMEM;
+		free(key);
+	}
+	json_decref(answer);
+	return err;
+}
+
 /* Versions are compared for being other, not higher: etcd may have been restored from a backup. */
-static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
+static int etcd_watch(void *ctx, unsigned wait_ms, int wake_fd, char *why, size_t why_size)
 {
 	struct etcd *e = begin_call(ctx, why, why_size);
 	uint64_t changed = 0, relayed = 0;
@@ -171,7 +198,7 @@ static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
 	size_t i;
 
 	if (e->revision)
-		etcd_client_watch(e->client, range, e->revision, wait_ms);
+		etcd_client_watch(e->client, range, e->revision, wait_ms, wake_fd);
 	err = call_etcd(e, "kv/range", range, &answer);
 	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
 	{
@@ -183,7 +210,7 @@ static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
 	news |= (changed != e->changed ? META_CHANGED : 0) |
 		(relayed != e->relayed ? META_RELAYED : 0);
 	if (revision_of(answer) < e->revision) /* then versions may recur */
-		news = META_CHANGED | META_RELAYED;
+		news = META_CHANGED | META_RELAYED | META_RENEWED;
 	e->revision = revision_of(answer);
 	e->changed = changed;
 	e->relayed = relayed;
@@ -232,6 +259,7 @@ const struct meta_backend_ops meta_backend_etcd = {
 	.transact = etcd_transact,
 	.list = etcd_list,
 	.scan = etcd_scan,
+	.scan_versions = etcd_scan_versions,
 	.lock = etcd_lock,
 	.list_locks = etcd_list_locks,
 	.renew_locks = etcd_renew_locks,

@@ -212,7 +212,7 @@ const char *etcd_client_metrics(struct etcd_client *c, const char *member)
 	return a.status == 200 ? a.body : "";
 }
 
-static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t revision)
+static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t revision, int wake_fd)
 {
 	json_t *o = json_pack("{s:{s:O, s:O, s:o}}", "create_request", "key",
 			      json_object_get(range, "key"), "range_end",
@@ -224,7 +224,7 @@ static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t rev
 	snprintf(url, sizeof(url), "%s/v3/watch", c->urls.at[c->current]);
 	c->watched = c->current;
 	c->watch_revision = revision;
-	c->watching = body && (c->watch || !http_open(&c->watch, &c->conf, c->stop_fd, NULL, 0)) &&
+	c->watching = body && (c->watch || !http_open(&c->watch, &c->conf, wake_fd, NULL, 0)) &&
 		      !http_begin(c->watch, &r);
 	json_decref(o);
 	free(body);
@@ -246,18 +246,22 @@ static bool has_failed(const char *body)
 }
 
 void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
-		       unsigned wait_ms)
+		       unsigned wait_ms, int wake_fd)
 {
 	int64_t end = clock_now_ms() + wait_ms, left;
 	struct http_answer a = {.body = ""};
 
 	/* A recovery lowers the revision, and etcd would wait until it is reached again. */
 	if ((!c->watching || c->watched != c->current || revision < c->watch_revision) &&
-	    !begin_watch(c, range, revision))
+	    !begin_watch(c, range, revision, wake_fd >= 0 ? wake_fd : c->stop_fd))
 		return;
-	while (c->watching && (left = end - clock_now_ms()) > 0)
-		c->watching =
-			http_wait(c->watch, (unsigned)left, &a) == -EAGAIN && !has_news(a.body);
+	while (c->watching && (left = end - clock_now_ms()) > 0) {
+		int err = http_wait(c->watch, (unsigned)left, &a);
+
+		if (err == -ECANCELED)
+			return;
+		c->watching = err == -EAGAIN && !has_news(a.body);
+	}
 	if (!c->watching && has_failed(a.body))
 		c->current = (c->current + 1) % c->urls.n;
 }

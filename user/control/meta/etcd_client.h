@@ -41,10 +41,11 @@ const char *etcd_client_metrics(struct etcd_client *c, const char *member);
 /*
  * Wait until a key in `range` ("key" and "range_end") changes after `revision`, or wait_ms are
  * over, or the watch breaks: which of them it was is found out by reading. A watch that saw nothing
- * is kept for the next call; after a failed one the next member is used.
+ * is kept for the next call; after a failed one the next member is used. wake_fd: as in
+ * meta_await_news.
  */
 void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
-		       unsigned wait_ms);
+		       unsigned wait_ms, int wake_fd);
 
 /* Keys and values are base64 in JSON, numbers of 64 bits are strings, and zero is left out. */
 json_t *etcd_pack_bytes(const char *bytes, size_t len);

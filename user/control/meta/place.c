@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
+#include "control/meta/follow.h"
 #include "control/meta/private.h"
 #include "engine/health/etcd.h"
 #include "sys/io/clock.h"
@@ -235,21 +236,31 @@ void meta_check_server(struct meta *m, struct meta_server *out)
 		m->ops->check(m->ctx, out);
 }
 
-int meta_watch(struct meta *m, unsigned wait_ms)
+int meta_await_news(struct meta *m, unsigned wait_ms, int wake_fd)
 {
-	char place[sizeof(m->place)];
+	char place[sizeof(m->place)], location[sizeof(m->location)];
 	int news = META_CHANGED, err = 0;
 
 	memcpy(place, m->place, sizeof(place));
+	memcpy(location, m->location, sizeof(location));
 	if (m->ops->watch)
-		news = m->ops->watch(m->ctx, wait_ms, m->why, sizeof(m->why));
+		news = m->ops->watch(m->ctx, wait_ms, wake_fd, m->why, sizeof(m->why));
 	else
 		err = open_location(m, place, false);
 	reload_settings(m);
 	if (news >= 0 && m->has_new_setting) /* cached copies are named after it */
-		news |= META_CHANGED;
+		news |= META_CHANGED | META_RENEWED;
 	m->has_new_setting = false;
 	if (!err && news > 0 && news & META_CHANGED)
 		err = follow_moves(m);
+	if (news > 0 && strcmp(location, m->location))
+		news |= META_RENEWED;
 	return err ? err : news;
+}
+
+int meta_watch(struct meta *m, unsigned wait_ms)
+{
+	int news = meta_await_news(m, wait_ms, -1);
+
+	return news < 0 ? news : news & ~META_RENEWED;
 }

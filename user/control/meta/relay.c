@@ -125,20 +125,3 @@ int meta_relay_answer(struct meta *m, const char *volume, const struct meta_rela
 
 	return write_message(m, volume, r->id, "answer", answer, &version);
 }
-
-bool meta_follow_rename(struct meta *m, const struct xbd_uuid *volume, char name[XBD_NAME_MAX + 1])
-{
-	struct meta_volume *all;
-	bool is_new = false;
-	size_t n;
-
-	if (meta_volume_list(m, &all, &n))
-		return false;
-	for (size_t i = 0; i < n && !is_new; i++) {
-		is_new = uuid_equal(&all[i].uuid, volume) && strcmp(all[i].name, name);
-		if (is_new)
-			memcpy(name, all[i].name, sizeof(all[i].name));
-	}
-	meta_volume_list_free(all, n);
-	return is_new;
-}

@@ -139,27 +139,76 @@ static int take_renames(struct meta *m, json_t *records)
 	return err;
 }
 
+static int take_nodes(struct meta *m, json_t *records)
+{
+	return take_all(m, "node", records) ?: take_record(m, META_KEY_NETWORKS, records);
+}
+
+int meta_snapshot_begin(struct meta *m, struct meta **out)
+{
+	json_t *records = json_object();
+	int err = take_renames(m, records);
+
+	if (!err)
+		return wrap_records(out, records, m->place);
+	json_decref(records);
+	return err;
+}
+
+int meta_snapshot_finish(struct meta *m, struct meta *snapshot)
+{
+	XBD_ASSERT(meta_is_snapshot(snapshot));
+	return take_nodes(m, snapshot->ctx) ?: take_record(m, META_KEY_ADDRESSES, snapshot->ctx);
+}
+
+/* The keys have the same order as from meta_snapshot_take, so that the files are equal. */
+struct meta *meta_snapshot_add(const struct meta *common, const char *volume, const char *text)
+{
+	char key[META_KEY_MAX];
+	struct meta *m = NULL;
+	json_t *records;
+
+	XBD_ASSERT(meta_is_snapshot(common));
+	snprintf(key, sizeof(key), "volume/%s", volume);
+	records = json_pack("{s:O, s:s}", META_KEY_REVISION,
+			    json_object_get(common->ctx, META_KEY_REVISION), key, text);
+	if (json_object_update_missing(records, common->ctx))
+		json_decref(records);
+	else
+		(void)wrap_records(&m, records, common->place);
+	return m;
+}
+
+bool meta_snapshot_equal(const struct meta *a, const struct meta *b)
+{
+	XBD_ASSERT(meta_is_snapshot(a) && meta_is_snapshot(b));
+	return json_equal(a->ctx, b->ctx);
+}
+
+static int take_cluster(struct meta *m, json_t *records)
+{
+	return take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records)
+	       ?: take_nodes(m, records) ?: take_record(m, META_KEY_SITES, records)
+	       ?: take_record(m, "again", records) ?: take_record(m, "cluster", records);
+}
+
 /* In this order, whatever is changed meanwhile, no record is older than the revision, and the nodes
  * and shard numbers of all volumes are there. */
 int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out)
 {
-	json_t *records = json_object();
-	int err = volume ? take_renames(m, records) : take_record(m, META_KEY_REVISION, records);
+	struct meta *snapshot = NULL;
+	int err = volume ? meta_snapshot_begin(m, &snapshot)
+			 : wrap_records(&snapshot, json_object(), m->place);
 
-	if (!err)
-		err = volume ? meta_visit(m, "volume", volume, take_record, records)
-			     : take_all(m, "volume", records);
-	if (!err)
-		err = take_all(m, "node", records) ?: take_record(m, META_KEY_NETWORKS, records);
 	if (!err && volume)
-		err = take_record(m, META_KEY_ADDRESSES, records);
-	if (!err && !volume)
-		err = take_record(m, META_KEY_SITES, records) ?: take_record(m, "again", records);
-	if (!err && !volume)
-		err = take_record(m, "cluster", records);
-	if (!err)
-		return wrap_records(out, records, m->place);
-	json_decref(records);
+		err = meta_visit(m, "volume", volume, take_record, snapshot->ctx)
+			      ?: meta_snapshot_finish(m, snapshot);
+	else if (!err)
+		err = take_cluster(m, snapshot->ctx);
+	if (err)
+		meta_close(snapshot);
+	else
+		*out = snapshot;
 	return err;
 }
 

@@ -10,6 +10,14 @@
 
 /* Read all records of m; with a name, of the volumes only this one. Errors in meta_why(m). */
 int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out);
+/*
+ * The same in steps, for many volumes: their texts are read between the first two, which take what
+ * all have in common. The third makes the snapshot of one volume; NULL = no memory, or no text.
+ */
+int meta_snapshot_begin(struct meta *m, struct meta **out);
+int meta_snapshot_finish(struct meta *m, struct meta *snapshot);
+struct meta *meta_snapshot_add(const struct meta *common, const char *volume, const char *text);
+bool meta_snapshot_equal(const struct meta *a, const struct meta *b);
 bool meta_is_snapshot(const struct meta *m);
 /* Durable on return, and whole or not at all. -EEXIST: the file is there and is no snapshot. */
 int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why, size_t why_size);

@@ -21,6 +21,8 @@ static int open_base(void *ctx, const struct xbd_book_base *base)
 	const struct reader_config cfg = {
 		.conf = vol->cfg->conf,
 		.loop = vol->loop,
+		.calls = &vol->hub->calls,
+		.task = vol->task,
 		.net = vol->net,
 		.base = base,
 		.timeout_ms = vol->has_queue ? vol->cfg->conf->export.no_quorum_ms : 0,

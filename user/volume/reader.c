@@ -15,8 +15,7 @@
 #include "sys/keys/keys.h"
 #include "volume/view_lookup.h"
 
-#define POLL_NS (2 * NS_MS) /* while the thread runs */
-#define WAIT_MS 2000u	    /* from then on, a request counts as waiting for its stores */
+#define WAIT_MS 2000u /* from then on, a request counts as waiting for its stores */
 #define NO_PEER UINT32_MAX
 
 struct reader {
@@ -25,6 +24,7 @@ struct reader {
 	struct view *view; /* NULL = the base has not been looked up yet */
 	QUEUE(struct co_req) early;
 	struct view_lookup *lookup;
+	struct loop_calls own_calls;
 	uint64_t look_up_at; /* UINT64_MAX = not wanted */
 	uint64_t looked_up_at, stepped_at;
 	bool is_base;
@@ -173,7 +173,7 @@ static int start(struct reader *r, char *why, size_t why_size)
 
 	if (err)
 		return err;
-	r->lookup = view_lookup_new(cfg->conf);
+	r->lookup = view_lookup_new(cfg->conf, cfg->task);
 	if (r->lookup && r->is_base) {
 		r->lookup->base = *cfg->base;
 		r->look_up_at = 0;
@@ -196,6 +196,8 @@ int reader_open(struct reader **out, const struct reader_config *cfg, char *why,
 	if (!r)
 		return text_why(why, why_size, -ENOMEM, "out of memory");
 	r->cfg = *cfg;
+	r->cfg.calls = cfg->calls ?: &r->own_calls;
+	loop_calls_init(&r->own_calls, cfg->loop);
 	r->net = cfg->net;
 	r->is_base = !cfg->plan;
 	r->look_up_at = UINT64_MAX;
@@ -229,7 +231,9 @@ void reader_close(struct reader *r)
 	while (r->view && !view_is_idle(r->view))
 		view_tick(r->view, now_of(r));
 	view_free(r->view);
-	view_lookup_free(r->lookup);
+	if (r->lookup)
+		loop_call_free(&r->lookup->call);
+	loop_calls_free(&r->own_calls);
 	loop_timer_cancel(r->cfg.loop, &r->timer);
 	if (r->net && !r->cfg.net)
 		net_close(r->net);
@@ -289,7 +293,7 @@ static void run_look_up(struct reader *r)
 {
 	struct view_lookup *l = r->lookup;
 
-	if (view_lookup_take(l)) {
+	if (loop_call_take(&l->call)) {
 		r->looked_up_at = now_of(r);
 		r->look_up_at = UINT64_MAX;
 		if (r->view)
@@ -298,9 +302,9 @@ static void run_look_up(struct reader *r)
 			take_base(r);
 		snprintf(r->lookup_why, sizeof(r->lookup_why), "%s", l->err ? l->why : "");
 	}
-	if (l->has_thread || r->look_up_at > now_of(r))
+	if (loop_call_is_busy(&l->call) || r->look_up_at > now_of(r))
 		return;
-	r->look_up_at = view_lookup_start(l) ? now_of(r) + NS_S : UINT64_MAX;
+	r->look_up_at = loop_call_start(r->cfg.calls, &l->call) ? now_of(r) + NS_S : UINT64_MAX;
 }
 
 const char *reader_why(struct reader *r)
@@ -370,10 +374,14 @@ void reader_step(struct reader *r)
 
 uint64_t reader_deadline(const struct reader *r)
 {
-	uint64_t at = r->lookup->has_thread ? now_of(r) + POLL_NS : r->look_up_at;
+	const struct loop_call *call = &r->lookup->call;
+	uint64_t at = loop_call_is_busy(call) ? UINT64_MAX : r->look_up_at;
 
-	if ((r->early.first && r->error) || (!r->cfg.net && net_has_work(r->net)))
+	if (call->state == LOOP_CALL_ENDED || (r->early.first && r->error) ||
+	    (!r->cfg.net && net_has_work(r->net)))
 		return 0;
+	if (r->early.first && r->cfg.timeout_ms)
+		at = min_u64(at, r->early.first->start_ns + r->cfg.timeout_ms * NS_MS);
 	return r->view ? min_u64(at, view_deadline(r->view)) : at;
 }
 

@@ -8,6 +8,7 @@
 #define XBD_VOLUME_READER_H
 
 #include "control/query/view_plan.h"
+#include "sys/io/loop_call.h"
 #include "sys/keys/cipher.h"
 #include "sys/net/net.h"
 
@@ -17,6 +18,8 @@ struct reader;
 struct reader_config {
 	const struct xbd_conf *conf;
 	struct loop *loop;
+	struct loop_calls *calls; /* NULL: its own, for which reader_close waits a second at most */
+	struct loop_task *task;	  /* is woken after a look-up; may be NULL */
 	/* Its owner passes messages to reader_receive, and flushes. NULL: a UDP socket of its own.
 	 */
 	struct net *net;

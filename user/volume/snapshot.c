@@ -19,6 +19,8 @@ int volume_open_snapshot(struct volume *vol)
 	const struct reader_config cfg = {
 		.conf = vol->cfg->conf,
 		.loop = vol->loop,
+		.calls = &vol->hub->calls,
+		.task = vol->task,
 		.net = vol->net,
 		.plan = vol->cfg->snapshot,
 		.cipher = vol->cipher,

@@ -34,6 +34,11 @@ static struct co_standby_config make_config(const struct handover *h, bool write
 	cfg.is_summoned = h->summoned;
 	cfg.epochs = h->epochs;
 	cfg.nepochs = h->nepochs;
+	if (h->is_paused) {
+		cfg.only_watches = true;
+		cfg.may_ask &= cfg.wrote_in != 0; /* then it only announces them */
+		cfg.follows_clients = cfg.wants_unused = false;
+	}
 	return cfg;
 }
 
@@ -157,8 +162,11 @@ static void note_recall(struct handover *h)
 
 static enum handover_event acquire(struct handover *h, const struct co *co, uint32_t nshards)
 {
-	bool written = has_another_host_written(h, co, nshards);
+	bool written;
 
+	if (h->is_paused)
+		return HANDOVER_NOTHING;
+	written = has_another_host_written(h, co, nshards);
 	if (h->device == HANDOVER_DEVICE_WAITS)
 		h->device = written && XBD_RULE(H3_DEVICE) ? HANDOVER_DEVICE_STALE
 							   : HANDOVER_DEVICE_RESUMES;
@@ -176,11 +184,30 @@ static enum handover_event acquire(struct handover *h, const struct co *co, uint
 	return HANDOVER_ACQUIRED;
 }
 
+static void configure_standby(struct handover *h, struct co *co)
+{
+	struct blk_waiters waiters = blk_waiters(h->blk);
+	struct co_standby_config cfg;
+
+	waiters.writer |= h->device == HANDOVER_DEVICE_WAITS;
+	follow_clients(h);
+	h->rival.blocks_write &= waiters.change;
+	waiters.any &= !is_blocked(h);
+	cfg = make_config(h, waiters.writer);
+	cfg.only_readers = waiters.only_readers && h->device != HANDOVER_DEVICE_WAITS;
+	co_standby_configure(co, &cfg);
+	co_standby_set_wanted(co, waiters.any || waiters.writer || h->summoned || h->only_resumes);
+}
+
+void handover_pause(struct handover *h, struct co *co, bool is_paused)
+{
+	h->is_paused = is_paused;
+	if (h->role == HANDOVER_STANDBY && !co_is_fenced(co) && !co_is_serving(co))
+		configure_standby(h, co);
+}
+
 static enum handover_event step_standby(struct handover *h, struct co *co, uint32_t nshards)
 {
-	struct co_standby_config cfg;
-	struct blk_waiters waiters;
-
 	if (co_is_fenced(co))
 		return HANDOVER_LOST;
 	if (co_is_serving(co))
@@ -191,15 +218,7 @@ static enum handover_event step_standby(struct handover *h, struct co *co, uint3
 		if (h->device == HANDOVER_DEVICE_WAITS)
 			h->device = HANDOVER_DEVICE_STALE;
 	}
-	waiters = blk_waiters(h->blk);
-	waiters.writer |= h->device == HANDOVER_DEVICE_WAITS;
-	follow_clients(h);
-	h->rival.blocks_write &= waiters.change;
-	waiters.any &= !is_blocked(h);
-	cfg = make_config(h, waiters.writer);
-	cfg.only_readers = waiters.only_readers && h->device != HANDOVER_DEVICE_WAITS;
-	co_standby_configure(co, &cfg);
-	co_standby_set_wanted(co, waiters.any || waiters.writer || h->summoned || h->only_resumes);
+	configure_standby(h, co);
 	return h->fenced_clients ? HANDOVER_OVERWRITTEN : HANDOVER_NOTHING;
 }
 

@@ -70,6 +70,7 @@ struct handover {
 	bool only_resumes; /* it opens the volume as soon as that is free, but never requests it */
 
 	enum handover_role role;
+	bool is_paused;		 /* see handover_pause */
 	unsigned fenced_clients; /* by the last HANDOVER_ACQUIRED or HANDOVER_OVERWRITTEN */
 	uint32_t *epochs;	 /* by shard: the last epoch in which this host served it */
 	uint32_t nepochs;	 /* 0 = it never did */
@@ -88,6 +89,11 @@ struct handover {
 bool handover_inherit(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n);
 /* In place of co_open. */
 void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns);
+/*
+ * While it is paused, a standby neither takes nor requests the volume, and an opening that has
+ * begun does not end with HANDOVER_ACQUIRED. The owner still learns of writers that wait here.
+ */
+void handover_pause(struct handover *h, struct co *co, bool is_paused);
 /* After each co_tick. The coordinator and the block layer may have new work afterwards. */
 enum handover_event handover_step(struct handover *h, struct co *co, uint32_t nshards);
 void handover_free(struct handover *h);

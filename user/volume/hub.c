@@ -52,6 +52,8 @@ void hub_free(struct hub *h)
 	FOR_LANES(l, h)
 	close_lane(l);
 	h->nlanes = 0;
+	record_thread_free(h->records);
+	h->records = NULL;
 	lock_keeper_free(h->notices);
 	lock_keeper_free(h->holds);
 	h->notices = h->holds = NULL;

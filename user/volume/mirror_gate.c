@@ -19,7 +19,6 @@
 #include "engine/coordinator/base.h"
 #include "engine/health/finding.h"
 #include "sys/io/clock.h"
-#include "volume/boot_watch.h"
 #include "volume/private.h"
 
 #define POLL_NS	  (10 * NS_MS)
@@ -36,7 +35,7 @@ static void set_state(struct volume *vol, enum gate_state state)
 	struct volume_gate *g = &vol->gate;
 	const bool holds = holds_clients(state);
 
-	boot_watch_stop(g->watch);
+	record_watch_poll_boot(vol->records, NULL);
 	g->state = state;
 	g->since_ns = g->replied = 0;
 	g->due_ns = holds ? volume_now(vol) : 0;
@@ -118,8 +117,7 @@ static void begin_waiting(struct volume *vol, uint64_t uptime_ms)
 	set_state(vol, GATE_WAITING);
 	g->since_ns = volume_now(vol);
 	g->booted_ms = uptime_ms;
-	boot_watch_free(g->watch);
-	g->watch = boot_watch_start(vol->cfg->conf, &ledger_get_mirror(vol->ledger)->id);
+	record_watch_poll_boot(vol->records, &ledger_get_mirror(vol->ledger)->id);
 }
 
 /* One round trip to the stores of the first shard. Those that have not replied may have booted. */
@@ -164,7 +162,7 @@ static void await_reply(struct volume *vol)
 	struct volume_gate *g = &vol->gate;
 	const uint64_t waited_ms = (volume_now(vol) - g->since_ns) / NS_MS;
 	const uint64_t uptime_ms = g->booted_ms + waited_ms;
-	const struct boot_news news = boot_watch_read(g->watch);
+	const struct boot_news news = record_watch_boot_news(vol->records);
 	const enum boot_verdict verdict = decide(vol, &news.asked, uptime_ms);
 
 	if (verdict == BOOT_ASK && (news.lacks_manager ? uptime_ms : waited_ms) < BOOT_WAIT_MS)
@@ -201,8 +199,8 @@ void volume_reset_gate(struct volume *vol)
 {
 	struct volume_gate *g = &vol->gate;
 
-	boot_watch_stop(g->watch);
-	*g = (struct volume_gate){.watch = g->watch, .served_ns = g->served_ns};
+	record_watch_poll_boot(vol->records, NULL);
+	*g = (struct volume_gate){.served_ns = g->served_ns};
 }
 
 bool volume_has_diverged(const struct volume *vol)

@@ -69,6 +69,10 @@ int volume_open_snapshot(struct volume *vol);
 const char *volume_name_older(void *ctx, uint32_t older);
 json_t *volume_describe_snapshot(void *ctx, const json_t *req);
 
+/* standby.c */
+/* Abandons a look-up that is pending. */
+void volume_drop_query(struct volume *vol);
+
 /* resume.c */
 static inline bool volume_is_resuming(const struct volume *vol)
 {
@@ -130,7 +134,7 @@ json_t *volume_handle_pause(void *ctx, const json_t *req);
 json_t *volume_handle_cancel(void *ctx, const json_t *req);
 json_t *volume_handle_replicas(void *ctx, const json_t *req);
 json_t *volume_handle_witness(void *ctx, const json_t *req);
-/* One that has come by way of the records: a relay_fn. */
+/* One that has come by way of the records: see record_watch_ops. */
 json_t *volume_handle_relayed(void *ctx, const json_t *req);
 
 /* book.c */

@@ -1,78 +1,99 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "volume/relay.h"
-
+/*
+ * Requests of commands on other hosts (control/meta/relay.h) pass from the thread to the loop, and
+ * their replies back. Neither side waits for the other.
+ */
 #include <sys/eventfd.h>
 
 #include "base/error.h"
+#include "control/meta/follow.h"
 #include "sys/io/clock.h"
+#include "volume/record_thread.h"
 
-#define WAIT_S 5 /* for the loop: a program that uses the library may turn it seldom */
-
-void relay_init(struct relay *r)
-{
-	*r = (struct relay){0};
-	pthread_mutex_init(&r->lock, NULL);
-	pthread_cond_init(&r->done, NULL);
-}
-
-void relay_free(struct relay *r)
-{
-	pthread_mutex_destroy(&r->lock);
-	pthread_cond_destroy(&r->done);
-}
-
-static json_t *ask_loop(struct relay *r, json_t *request, int wake_fd)
-{
-	struct timespec until = timespec_from_ns(clock_read_ns(CLOCK_REALTIME) + WAIT_S * NS_S);
-	json_t *answer;
-
-	pthread_mutex_lock(&r->lock);
-	r->request = request;
-	(void)eventfd_write(wake_fd, 1);
-	while (r->request && !r->ended && !pthread_cond_timedwait(&r->done, &r->lock, &until))
-		;
-	answer = r->answer;
-	r->request = r->answer = NULL;
-	pthread_mutex_unlock(&r->lock);
-	return answer;
-}
+#define WAIT_MS 5000 /* for the loop: a program that uses the library may turn it seldom */
 
 /* A request that is there at the first look is not done: its command may have died long ago. */
-int relay_serve(struct relay *r, struct meta *m, const char *volume, int wake_fd)
+static int read_request(struct record_watch *w)
 {
+	struct record_thread *t = w->thread;
 	struct meta_relayed q;
-	json_t *answer = NULL;
-	int err = meta_relay_read(m, volume, &q);
+	int err = meta_relay_read(t->meta, w->name, &q);
+	bool is_new = q.id && q.id != w->seen_id;
 
 	if (err)
 		return err;
-	if (q.request && r->has_looked && q.id != r->seen)
-		answer = ask_loop(r, q.request, wake_fd);
-	r->has_looked = true;
-	r->seen_ms = q.id && q.id != r->seen ? clock_now_ms() : r->seen_ms;
-	r->seen = q.id;
-	if (answer)
-		err = meta_relay_answer(m, volume, &q, answer);
-	json_decref(answer);
-	json_decref(q.request);
-	return err == -XBD_ESTALE ? 0 : err;
-}
-
-void relay_answer(struct relay *r, relay_fn *fn, void *ctx)
-{
-	pthread_mutex_lock(&r->lock);
-	if (r->request) {
-		r->answer = fn(ctx, r->request);
-		r->request = NULL;
-		pthread_cond_signal(&r->done);
+	w->seen_id = q.id;
+	w->seen_version = q.version;
+	if (is_new)
+		t->relayed_ms = clock_now_ms();
+	if (!q.request || !is_new || !w->has_looked) {
+		json_decref(q.request);
+		return 0;
 	}
-	pthread_mutex_unlock(&r->lock);
+	pthread_mutex_lock(&t->mutex);
+	json_decref(w->asked.request);
+	w->asked = q;
+	w->asked_ms = t->relayed_ms;
+	record_watch_post(w);
+	pthread_mutex_unlock(&t->mutex);
+	return 0;
 }
 
-void relay_end(struct relay *r)
+/* A damaged message is replaced by the next request, which has another version. */
+int relay_read_requests(struct record_thread *t)
 {
-	pthread_mutex_lock(&r->lock);
-	r->ended = true;
-	pthread_cond_signal(&r->done);
-	pthread_mutex_unlock(&r->lock);
+	json_auto_t *versions = NULL;
+	int err = record_list_versions(t, "relay", &versions);
+
+	if (err)
+		return err;
+	FOR_WATCHES(w, t)
+	{
+		uint64_t version = meta_find_version(versions, w->name);
+
+		err = version && version != w->seen_version ? read_request(w) : 0;
+		if (err && err != -XBD_ECORRUPT)
+			return err;
+		w->has_looked = true;
+	}
+	return 0;
+}
+
+void relay_answer(struct record_watch *w, struct meta_relayed *asked, int64_t asked_ms)
+{
+	json_t *answer =
+		clock_now_ms() - asked_ms < WAIT_MS ? w->ops.request(w->vol, asked->request) : NULL;
+
+	json_decref(asked->request);
+	asked->request = NULL;
+	if (!answer)
+		return;
+	pthread_mutex_lock(&w->thread->mutex);
+	json_decref(w->answer);
+	w->answer = answer;
+	w->answered = *asked;
+	pthread_mutex_unlock(&w->thread->mutex);
+	(void)eventfd_write(w->thread->wake_fd, 1);
+}
+
+/* A reply that cannot be written is dropped, and its command times out. */
+int relay_write_answers(struct record_thread *t)
+{
+	int err = 0;
+
+	FOR_WATCHES(w, t)
+	{
+		struct meta_relayed answered;
+		json_t *answer;
+
+		pthread_mutex_lock(&t->mutex);
+		answered = w->answered;
+		answer = w->answer;
+		w->answer = NULL;
+		pthread_mutex_unlock(&t->mutex);
+		if (answer && !record_is_outage(err))
+			err = meta_relay_answer(t->meta, w->name, &answered, answer);
+		json_decref(answer);
+	}
+	return record_is_outage(err) ? err : 0;
 }

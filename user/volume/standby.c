@@ -7,9 +7,9 @@
 #include "base/error.h"
 #include "base/plural.h"
 #include "base/time.h"
-#include "control/query/revision.h"
 #include "engine/health/diagnose.h"
 #include "volume/private.h"
+#include "volume/standby_query.h"
 
 #define LOOK_UP_RETRY_NS (5 * NS_S)
 #define VACATED_POLL_NS	 (200 * NS_MS)
@@ -50,6 +50,14 @@ static void report_state(struct volume *vol, enum co_standby_state state)
 	uint64_t now = volume_now(vol);
 
 	s->waiters_ns = blk_waiters(&vol->blk).any ? s->waiters_ns ?: now : 0;
+	if (vol->handover.is_paused) {
+		if (s->waiters_ns && now - s->waiters_ns >= BLOCKED_MS * NS_MS &&
+		    now - s->query_ns >= FIRST_REPLIES_NS)
+			report_wait(vol, false,
+				    "clients wait until this standby has read the metadata, which "
+				    "is slow or does not respond");
+		return;
+	}
 	if (state != CO_STANDBY_BLIND && volume_is_resuming(vol))
 		report_wait(vol, now - s->since_ns < BLOCKED_MS * NS_MS,
 			    "the volume was opened without clients meanwhile: reopening it");
@@ -162,23 +170,20 @@ static int replace_coordinator(struct volume *vol, bool releases)
 	return err;
 }
 
-static void log_note(void *ctx, const char *text)
-{
-	volume_log_warn(ctx, "%s", text);
-}
-
 static int fail_replaced(struct volume *vol)
 {
 	return SET_WHY(vol->why, -XBD_ENOTFOUND,
 		       "the volume was deleted, and another one has its name");
 }
 
-/* Takes the plan over. */
-static int reopen_with(struct volume *vol, struct volume_plan *p)
+/* Starts over with the current members, size and standbys. */
+static int reopen_with(struct volume *vol, struct standby_query *q)
 {
-	struct volume_config cfg = volume_plan_config(p, vol->cfg->conf);
+	bool has_admin = vol->admin || vol->admin_at;
+	struct volume_config cfg = q->config;
 	int err;
 
+	cfg.conf = vol->cfg->conf;
 	cfg.stands_by = true;
 	cfg.program = vol->cfg->program;
 	cfg.read_only = vol->cfg->read_only;
@@ -186,136 +191,157 @@ static int reopen_with(struct volume *vol, struct volume_plan *p)
 	cfg.admin_optional = vol->cfg->admin_optional;
 	/* Another standby on this host may have the socket's name, so that is retried. */
 	cfg.no_admin = true;
-	vol->standby.digest = cfg.digest;
+	vol->standby.digest =
+		q->digest ?: cfg.digest; /* the stores may have corrected the latter */
 	vol->standby.is_dropped = false;
 	err = volume_reopen(vol, &cfg);
 	volume_plan_delete(vol->standby.plan);
-	vol->standby.plan = p;
+	vol->standby.plan = q->plan;
+	q->plan = NULL;
+	vol->admin_at = has_admin ? volume_now(vol) : 0;
 	if (!err)
 		stand_by(vol);
 	return err;
 }
 
-/* A rename can miss an owner that is silent or starting. On this host, the former name stays. */
-static int look_up_by_uuid(struct volume *vol, struct cluster *cl, struct volume_plan *p)
+void volume_drop_query(struct volume *vol)
 {
-	char name[XBD_NAME_MAX + 1];
-	int err;
-
-	snprintf(name, sizeof(name), "%s", vol->cfg->volume);
-	err = volume_plan_look_up(p, cl, &(struct volume_opening){name});
-	if (err ? err != -XBD_ENOTFOUND : uuid_equal(&p->v.uuid, &vol->cfg->uuid))
-		return err;
-	cluster_close(cl);
-	if (cluster_open(cl, false) || !meta_follow_rename(cl->meta, &vol->cfg->uuid, name))
-		return err;
-	err = volume_plan_look_up(p, cl, &(struct volume_opening){name});
-	snprintf(p->v.name, sizeof(p->v.name), "%s", vol->cfg->volume);
-	return err;
+	if (vol->standby.query)
+		loop_call_free(&vol->standby.query->call);
+	vol->standby.query = NULL;
+	vol->handover.is_paused = false;
 }
 
-/* Starts over with the current members, size and standbys. -EAGAIN: the metadata is unavailable. */
-static int reload_metadata(struct volume *vol)
+/* Replaces a pending one. Clients are not served by a plan or a name that is in doubt. */
+static bool start_query(struct volume *vol, enum standby_query_kind kind)
 {
-	struct cluster cl = {.conf = vol->cfg->conf, .note = log_note, .note_ctx = vol};
-	struct volume_plan *p = calloc(1, sizeof(*p));
-	bool has_admin = vol->admin || vol->admin_at;
-	int err = p ? look_up_by_uuid(vol, &cl, p) : cluster_fail(&cl, -ENOMEM, "out of memory");
+	struct volume_standby *s = &vol->standby;
 
-	cluster_close(&cl);
-	loop_update_clock(vol->loop);
-	if (p && !err && uuid_equal(&p->v.uuid, &vol->cfg->uuid)) {
-		err = reopen_with(vol, p);
-		vol->admin_at = has_admin ? volume_now(vol) : 0;
-		return err;
+	volume_drop_query(vol);
+	s->query = standby_query_start(vol, kind);
+	s->query_ns = volume_now(vol);
+	handover_pause(&vol->handover, vol->co,
+		       s->query && (kind == QUERY_PLAN || kind == QUERY_NAME));
+	return s->query;
+}
+
+static void postpone_reload(struct volume *vol, const char *why)
+{
+	volume_log_warn(vol, "cannot reload the changed metadata of the volume: %s", why);
+	vol->standby.look_up_at = volume_now(vol) + LOOK_UP_RETRY_NS;
+}
+
+/* digest: of the change that it follows, or 0. */
+static bool start_reload(struct volume *vol, uint32_t digest)
+{
+	if (!start_query(vol, QUERY_PLAN)) {
+		postpone_reload(vol, "memory or descriptors are exhausted");
+		return false;
 	}
-	volume_plan_delete(p);
-	if (!err)
-		return fail_replaced(vol);
-	volume_log_warn(vol, "cannot reload the changed metadata of the volume: %s", cl.why);
-	return err == -XBD_ENOTFOUND && volume_is_resuming(vol) ? err : -EAGAIN;
+	vol->standby.query->digest = digest;
+	return true;
+}
+
+static int finish_reload(struct volume *vol, struct standby_query *q)
+{
+	for (size_t i = 0; i < json_array_size(q->notes); i++)
+		volume_log_warn(vol, "%s", json_string_value(json_array_get(q->notes, i)));
+	if (!q->err)
+		return q->is_replaced ? fail_replaced(vol) : reopen_with(vol, q);
+	postpone_reload(vol, q->why);
+	return q->err == -XBD_ENOTFOUND && volume_is_resuming(vol) ? q->err : 0;
 }
 
 /* Nodes that were down during the look-up may know that the name now belongs to another volume. */
-static int check_name_again(struct volume *vol)
+static void check_name_again(struct volume *vol)
 {
-	struct cluster cl = {.conf = vol->cfg->conf};
-	struct meta_volume v = {.uuid = vol->cfg->uuid};
-	int err;
+	if (vol->cfg->program || volume_now(vol) - vol->start_ns < FIRST_REPLIES_NS ||
+	    !start_query(vol, QUERY_NAME))
+		vol->standby.has_checked_name = true;
+}
 
+static int finish_name_check(struct volume *vol, const struct standby_query *q)
+{
 	vol->standby.has_checked_name = true;
-	if (vol->cfg->program || volume_now(vol) - vol->start_ns < FIRST_REPLIES_NS)
-		return 0;
-	snprintf(v.name, sizeof(v.name), "%s", vol->cfg->volume);
-	err = cluster_open(&cl, false) ?: revision_check_name(&cl, NULL, &v);
-	cluster_close(&cl);
-	loop_update_clock(vol->loop);
-	return err == -ERR_METADATA_OUTDATED ? SET_WHY(vol->why, err, "%s", cl.why) : 0;
+	return q->err == -ERR_METADATA_OUTDATED ? SET_WHY(vol->why, q->err, "%s", q->why) : 0;
 }
 
 /* A missing record alone proves nothing, because the metadata may have been lost. */
-static int check_not_deleted(struct volume *vol, bool is_blind)
+static void check_not_deleted(struct volume *vol, bool is_blind)
 {
 	bool has_vacated = volume_now(vol) < vol->handover.away_until;
 	struct volume_standby *s = &vol->standby;
-	char name[XBD_NAME_MAX + 1];
-	struct meta *m = NULL;
-	struct meta_volume v;
-	int err;
 
 	if (is_blind)
 		volume_query_stores(vol);
-	if ((!has_vacated && !(is_blind && s->is_dropped)) || volume_now(vol) < s->check_at)
-		return 0;
-	err = meta_open_with(&m, vol->cfg->conf->meta,
-			     &(struct meta_options){.etcd = &vol->cfg->conf->etcd}, NULL, 0);
-	snprintf(name, sizeof(name), "%s", vol->cfg->volume);
-	if (!err && !has_vacated)
-		(void)meta_follow_rename(m, &vol->cfg->uuid, name);
-	err = err ? -EAGAIN : meta_volume_get(m, name, &v);
-	meta_close(m);
-	loop_update_clock(vol->loop);
+	if ((!has_vacated && !(is_blind && s->is_dropped)) || volume_now(vol) < s->check_at ||
+	    s->query)
+		return;
 	s->is_dropped = false;
-	s->check_at = volume_now(vol) + (err ? LOOK_UP_RETRY_NS : VACATED_POLL_NS);
-	if (err == -XBD_ENOTFOUND) {
-		volume_log_info(vol, "the volume was deleted or renamed");
-		return -EIDRM;
-	}
-	if (err)
+	s->check_at = volume_now(vol) + LOOK_UP_RETRY_NS;
+	(void)start_query(vol, has_vacated ? QUERY_RECORD : QUERY_EXISTENCE);
+}
+
+static int finish_deletion_check(struct volume *vol, const struct standby_query *q)
+{
+	vol->standby.check_at = volume_now(vol) + (q->err ? LOOK_UP_RETRY_NS : VACATED_POLL_NS);
+	if (q->err != -XBD_ENOTFOUND)
+		return q->is_replaced ? fail_replaced(vol) : 0;
+	volume_log_info(vol, "the volume was deleted or renamed");
+	return -EIDRM;
+}
+
+/* The coordinator may have been replaced meanwhile. Only the name concerns a host that owns it. */
+static int finish_query(struct volume *vol)
+{
+	struct standby_query *q = vol->standby.query;
+	int err;
+
+	if (q->kind != QUERY_NAME && vol->handover.role != HANDOVER_STANDBY) {
+		volume_drop_query(vol);
 		return 0;
-	err = uuid_equal(&v.uuid, &vol->cfg->uuid) ? 0 : fail_replaced(vol);
-	meta_volume_free(&v);
+	}
+	if (!loop_call_take(&q->call))
+		return 0;
+	vol->standby.query = NULL;
+	handover_pause(&vol->handover, vol->co, false);
+	if (q->kind == QUERY_PLAN)
+		err = finish_reload(vol, q);
+	else if (q->kind == QUERY_NAME)
+		err = finish_name_check(vol, q);
+	else
+		err = finish_deletion_check(vol, q);
+	loop_call_free(&q->call);
+	volume_wake(vol);
 	return err;
 }
 
-static int follow_metadata(struct volume *vol)
+static void follow_metadata(struct volume *vol)
 {
 	struct volume_standby *s = &vol->standby;
 	uint32_t digest = record_watch_digest(vol->records);
 	bool is_due = digest && digest != s->digest && volume_now(vol) >= s->look_up_at;
-	int err;
 
-	/* A reload blocks, and the new owner must first learn whether clients here still run. */
+	/* A new coordinator is silent at first, and the owner must learn whether clients here run.
+	 */
 	vol->handover.cfg.only_watches =
 		is_due && vol->handover.cfg.released && volume_now(vol) - s->since_ns < ANNOUNCE_NS;
-	if (!is_due || vol->handover.cfg.only_watches)
-		return 0;
-	err = reload_metadata(vol);
-	if (err == -EAGAIN)
-		s->look_up_at = volume_now(vol) + LOOK_UP_RETRY_NS;
-	else
-		s->digest = digest;
-	return err == -EAGAIN ? 0 : err;
+	if (is_due && !vol->handover.cfg.only_watches && !s->query)
+		(void)start_reload(vol, digest);
 }
 
 static int handle_outdated(struct volume *vol)
 {
 	bool stands_by = vol->handover.role == HANDOVER_STANDBY;
-	int err = stands_by && !vol->standby.reloaded ? reload_metadata(vol) : -EAGAIN;
+	struct volume_standby *s = &vol->standby;
 
-	vol->standby.reloaded = true;
-	if (err != -EAGAIN)
-		return err;
+	if (stands_by && s->query && s->query->kind == QUERY_PLAN)
+		return 0;
+	if (stands_by && !s->reloaded) {
+		s->reloaded = true;
+		if (start_reload(vol, 0))
+			return 0;
+	}
 	return text_why(vol->why, sizeof(vol->why), stands_by ? -EIO : -XBD_ESTALE,
 			VOLUME_WHY_OUTDATED);
 }
@@ -351,8 +377,8 @@ static int leave_volume(struct volume *vol, bool releases)
 	if (err || !resumes)
 		return err;
 	volume_log_info(vol, "the volume was opened without clients meanwhile: reopening it");
-	err = reload_metadata(vol); /* replicas may have moved */
-	return err == -EAGAIN ? 0 : err;
+	(void)start_reload(vol, 0); /* replicas may have moved */
+	return 0;
 }
 
 static void log_refusal(struct volume *vol, enum handover_event event)
@@ -377,9 +403,10 @@ static bool takes_part(const struct volume *vol)
 static int run_standby(struct volume *vol)
 {
 	struct handover *h = &vol->handover;
-	enum co_standby_state state = co_standby_state(vol->co);
 	bool opening = h->role == HANDOVER_OPENING;
+	enum co_standby_state state;
 	enum handover_event event;
+	int err;
 
 	vol->why[0] = 0;
 	if (opening && volume_is_fenced(vol))
@@ -388,15 +415,18 @@ static int run_standby(struct volume *vol)
 		return -ERESTART;
 	if (!volume_run_resume(vol))
 		return 0;
+	err = vol->standby.query ? finish_query(vol) : 0;
+	if (err)
+		return err;
+	state = co_standby_state(vol->co);
 	if ((opening || h->role == HANDOVER_STANDBY) && !co_is_fenced(vol->co) &&
 	    volume_is_outdated(vol))
 		return handle_outdated(vol);
 	if (!takes_part(vol))
 		return 0;
-	if (!vol->standby.has_checked_name &&
-	    (co_is_serving(vol->co) || (!opening && state != CO_STANDBY_BLIND)) &&
-	    check_name_again(vol))
-		return -ERR_METADATA_OUTDATED;
+	if (!vol->standby.has_checked_name && !h->is_paused &&
+	    (co_is_serving(vol->co) || (!opening && state != CO_STANDBY_BLIND)))
+		check_name_again(vol);
 	h->summoned = volume_now(vol) < vol->summoned_until;
 	h->cfg.wants_unused = volume_now(vol) < vol->standby.wants_unused_until;
 	event = handover_step(h, vol->co, vol->cfg->nshards);
@@ -430,7 +460,9 @@ static int run_standby(struct volume *vol)
 	report_state(vol, state);
 	if (co_has_begun_opening(vol->co))
 		return 0;
-	return check_not_deleted(vol, state == CO_STANDBY_BLIND) ?: follow_metadata(vol);
+	check_not_deleted(vol, state == CO_STANDBY_BLIND);
+	follow_metadata(vol);
+	return 0;
 }
 
 int volume_run_standby(struct volume *vol)

@@ -11,7 +11,6 @@
 #include "base/error.h"
 #include "base/minmax.h"
 #include "base/time.h"
-#include "volume/boot_watch.h"
 #include "volume/private.h"
 #include "volume/reader.h"
 #include "sys/io/patience.h"
@@ -201,7 +200,7 @@ int volume_listen(struct volume *vol)
 	if (cfg->snapshot) /* any number of programs may read it */
 		return cfg->admin_optional ? 0 : start_admin(vol);
 	err = cfg->no_admin ? 0 : start_admin(vol);
-	if (!err && record_watch_start(&vol->records, vol->loop, cfg, &watch, vol))
+	if (!err && record_watch_start(vol, &watch))
 		volume_log_warn(vol, "cannot start a thread: node addresses changed on another "
 				     "host will not be detected");
 	return err;
@@ -304,11 +303,10 @@ static void close_parts(struct volume *vol)
 void volume_close(struct volume *vol)
 {
 	close_parts(vol);
+	volume_drop_query(vol);
 	hub_free(&vol->own_hub);
 	lock_holder_free(vol->notice.notice);
 	vol->notice.notice = NULL;
-	boot_watch_free(vol->gate.watch);
-	vol->gate.watch = NULL;
 	handover_free(&vol->handover);
 	volume_plan_delete(vol->standby.plan);
 	vol->standby.plan = NULL;

@@ -10,10 +10,9 @@
  *   hub             the network that the volumes of a loop share; lane: what arrives there
  *   transport       messages between the coordinator and the nodes
  *   nodes           the storage nodes; node_address: their addresses
- *   record_watch    metadata changes while the volume is open
- *   relay           requests of commands on other hosts
+ *   record_watch    metadata changes while the volume is open, by one thread for a hub
  *   growth          the volume grows while it is open
- *   handover        sans-I/O: the volume moves between hosts; standby drives it
+ *   handover        sans-I/O: the volume moves between hosts; standby drives it, with standby_query
  *   book            drives the ledger: snapshots, keys
  *   mirror_gate     clients wait after a boot for the other site's reply; boot_watch reads it
  *   snapshot        a snapshot is served in place of the volume, by reader and view_lookup
@@ -142,6 +141,8 @@ struct volume_standby {
 	bool reported_well;
 	const char *reported;
 	bool has_checked_name;
+	struct standby_query *query; /* NULL = none is pending */
+	uint64_t query_ns;	     /* when it began */
 };
 
 struct volume_resume {
@@ -164,7 +165,6 @@ struct volume_gate {
 	uint64_t heard_ns, served_ns; /* the last message with a quorum; the same while open */
 	uint64_t replied, uptime_ms[CO_NODES_MAX]; /* by node */
 	uint64_t booted_ms;			   /* the uptime of the stores at since_ns */
-	struct boot_watch *watch;
 };
 
 struct ledger;

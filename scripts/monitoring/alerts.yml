@@ -146,7 +146,7 @@ groups:
           summary: 'Node {{ $labels.node }} has fallen back from XDP to UDP sockets within the last hour'
           description: 'This only costs CPU time. "xbd doctor" on {{ $labels.instance }} shows the cause.'
       - alert: XbdForeignPackets
-        expr: sum by (instance, node, volume) (rate(xbd_packets_total{verdict=~"KEY|TAG|SEAL"}[5m])) > 1
+        expr: sum by (instance, node, volume, worker) (rate(xbd_packets_total{verdict=~"KEY|TAG|SEAL"}[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -96,6 +96,22 @@ static void a_flood_does_not_hide_other_lines(void **state)
 	assert_non_null(strstr(taken(), "xbdd[a]: a warning\nxbdd[a]: another event\n"));
 }
 
+static void a_volume_has_its_own_name_and_limit(void **state)
+{
+	struct log_source loud = {.name = "loud"}, calm = {.name = "calm"};
+
+	log_open(LOG_WORKER, "1", false);
+	assert_null(log_select(&loud));
+	for (unsigned i = 0; i < 10 * LOG_BURST; i++)
+		log_warn("%u", i);
+	taken();
+	assert_string_equal(loud.last_warning, "999");
+	assert_ptr_equal(log_select(&calm), &loud);
+	log_warn("a warning");
+	log_select(NULL);
+	assert_non_null(strstr(taken(), "xbd-export[calm]: a warning\n"));
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -105,6 +121,7 @@ int main(void)
 		T(long_lines_are_cut_and_still_end),
 		T(a_flood_is_cut),
 		T(a_flood_does_not_hide_other_lines),
+		T(a_volume_has_its_own_name_and_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,7 +20,7 @@ static struct loop loop;
 
 static int setup(void **state)
 {
-	return loop_init(&loop, 64, 1000);
+	return loop_init(&loop, 64, 4); /* the heap of timers has to grow */
 }
 
 static int teardown(void **state)

@@ -131,8 +131,7 @@ static __always_inline void record_answer(__u32 way, const __u32 *ns)
 /* The stages after `sent`, by the answer that made the operation complete. */
 static __always_inline void record_nodes(const struct op *op, __u32 way, __u64 sent, __u64 at)
 {
-	struct xbd_trace_daemon *d = daemon_row(op->daemon);
-	__u32 need = way == XBD_TRACE_WRITE && d ? d->need : 1;
+	__u32 need = way == XBD_TRACE_WRITE ? op->need : 1;
 	const struct answer *a = &op->answer[(need - 1) % ANSWERS];
 
 	if (op->answers < need || !a->at_ns) {
@@ -159,7 +158,10 @@ static __always_inline __u32 shard_number(__u64 daemon, __u64 index)
 	return number ? *number : 0;
 }
 
-/* what: kind, failed << 8, shard << 16, block << 32 */
+/*
+ * what: kind, failed << 8, shard << 16, block << 32. A fourth argument has the cluster's number of
+ * that shard; exports without it have only one volume.
+ */
 SEC("usdt")
 int BPF_USDT(nbd_outcome, __u64 req, __u64 out, __u64 what)
 {
@@ -167,10 +169,13 @@ int BPF_USDT(nbd_outcome, __u64 req, __u64 out, __u64 what)
 	struct request *r = bpf_map_lookup_elem(&requests, &key), reply = {.given_ns = now_ns()};
 	__u64 id, sent, way = what & 0xffff; /* failed ones are none of ours */
 	struct op *op;
+	long shard;
 
 	if (!r || !r->given_ns || way >= XBD_TRACE_WAYS)
 		return 0;
-	id = blocks_id(way, shard_number(key.daemon, what >> 16 & 0xffff), what >> 32);
+	if (bpf_usdt_arg(ctx, 3, &shard))
+		shard = shard_number(key.daemon, what >> 16 & 0xffff);
+	id = blocks_id(way, shard, what >> 32);
 	op = find_op(id);
 	if (!op || op->blocks != id || op->daemon != key.daemon || op->sent_ns < r->given_ns)
 		return 0;
@@ -209,9 +214,10 @@ int BPF_USDT(export_send, __u64 what, __u64 ver)
 	__u32 type = what & 0xff, number = bpf_usdt_cookie(ctx);
 	__u64 id = blocks_id(type == XBD_T_WRITE, what >> 16 & 0xffff, what >> 32);
 	struct xbd_trace_daemon *d = daemon_row(number);
+	__u32 shard = what >> 16 & 0xffff, *need = bpf_map_lookup_elem(&needs, &shard);
 	struct op *op = find_op(id);
 
-	if (!d || !op || (type != XBD_T_WRITE && type != XBD_T_READ))
+	if (!d || !op || !need || (type != XBD_T_WRITE && type != XBD_T_READ))
 		return 0;
 	if (op->blocks == id && op->ver == ver) /* to another replica, or once more */
 		return 0;
@@ -220,6 +226,7 @@ int BPF_USDT(export_send, __u64 what, __u64 ver)
 	op->sent_ns = now_ns();
 	op->left = d->left;
 	op->daemon = number;
+	op->need = *need;
 	op->answered = op->answers = 0;
 	for (__u32 i = 0; i < ANSWERS; i++)
 		op->answer[i].at_ns = 0;

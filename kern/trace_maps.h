@@ -53,7 +53,7 @@ struct op {
 	__u64 sent_ns, left; /* left: number of the send that it leaves with */
 	__u32 daemon;
 	__u32 answered, answers; /* bit = node; their number */
-	__u32 pad;
+	__u32 need;		 /* answers that complete it, if it is a write */
 	struct answer answer[ANSWERS];
 };
 
@@ -76,6 +76,8 @@ XBD_MAP(hists, PERCPU_ARRAY, XBD_TRACE_WAYS *XBD_TRACE_STAGE_END, __u32, struct 
 XBD_MAP(daemons, ARRAY, XBD_TRACE_DAEMONS, __u32, struct xbd_trace_daemon);
 /* The cluster's number of a shard, by exporting host and place in its volume. */
 XBD_MAP_FLAGS(shards, HASH, BPF_F_NO_PREALLOC, XBD_SHARDS_MAX, struct place, __u32);
+/* The shards of the traced volumes: how many answers complete a write. */
+XBD_MAP_FLAGS(needs, HASH, BPF_F_NO_PREALLOC, XBD_SHARDS_MAX, __u32, __u32);
 /* Exporting hosts: when a socket had data for the callback that waits for it; connections. */
 XBD_MAP(woken, LRU_HASH, 4096, __u64, __u64);
 XBD_MAP(conns, LRU_HASH, 4096, struct place, __u64);

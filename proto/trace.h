@@ -82,8 +82,8 @@ static inline __u64 xbd_trace_least(__u32 bucket)
 
 /* Map `daemons`, by the number that the daemon's probes carry. The command writes the first row. */
 struct xbd_trace_daemon {
-	__u32 need, ring, rings, pad; /* answers that complete a write; its rings */
-	__u64 left;		      /* how often packets have left it */
+	__u32 ring, rings; /* its first ring, and their number */
+	__u64 left;	   /* how often packets have left it */
 	__u64 left_ns[XBD_TRACE_LEFT];
 };
 

@@ -20,6 +20,7 @@ struct tracer {
 	struct cluster *cl; /* for errors */
 	struct trace_bpf *skel;
 	struct bpf_link *link[LINKS_MAX];
+	pid_t pid[XBD_TRACE_DAEMONS];
 	unsigned nlinks, ndaemons, nrings;
 	bool export, xdp; /* the kernel's tracepoints for these are in use */
 	struct xbd_trace_hist *cpus;
@@ -173,25 +174,32 @@ static __u32 xskmap_of(pid_t pid)
 	return found;
 }
 
-static int add_shards(struct tracer *t, const struct tracer_daemon *d)
+static int add_shards(struct tracer *t, const struct tracer_daemon *d, unsigned number)
 {
 	int err = 0;
 
 	for (size_t i = 0; i < d->nshards && !err; i++) {
-		const __u64 key[] = {i, t->ndaemons};
+		const __u64 key[] = {i, number};
 
 		err = bpf_map__update_elem(t->skel->maps.shards, key, sizeof(key), &d->shards[i],
 					   sizeof(d->shards[i]), BPF_ANY);
+		err = err
+			      ?: bpf_map__update_elem(t->skel->maps.needs, &d->shards[i],
+						      sizeof(d->shards[i]), &d->need,
+						      sizeof(d->need), BPF_ANY);
 	}
 	return err;
 }
 
 int tracer_add(struct tracer *t, const struct tracer_daemon *d)
 {
-	struct xbd_trace_daemon row = {.need = d->need, .ring = t->nrings, .rings = d->queues};
+	struct xbd_trace_daemon row = {.ring = t->nrings, .rings = d->queues};
 	__u32 number = t->ndaemons, map = d->queues ? xskmap_of(d->pid) : 0;
 	int err;
 
+	for (unsigned i = 0; i < t->ndaemons; i++)
+		if (t->pid[i] == d->pid) /* another volume of a worker */
+			return add_shards(t, d, i);
 	if (number == XBD_TRACE_DAEMONS)
 		return cluster_fail(t->cl, -E2BIG,
 				    "at most %u daemons can be traced at once: specify one by name",
@@ -200,7 +208,7 @@ int tracer_add(struct tracer *t, const struct tracer_daemon *d)
 		row.rings = XBD_TRACE_RINGS - t->nrings;
 	err = bpf_map__update_elem(t->skel->maps.daemons, &number, sizeof(number), &row,
 				   sizeof(row), BPF_ANY);
-	err = err ?: add_shards(t, d);
+	err = err ?: add_shards(t, d, number);
 	if (!err)
 		err = (d->export ? attach_export : attach_node)(t, d);
 	/* Last: from this entry on packets are noted, and the programs above remove the notes. */
@@ -208,7 +216,7 @@ int tracer_add(struct tracer *t, const struct tracer_daemon *d)
 		err = bpf_map__update_elem(t->skel->maps.xskmaps, &map, sizeof(map), &number,
 					   sizeof(number), BPF_ANY);
 	t->nrings += row.rings;
-	t->ndaemons++;
+	t->pid[t->ndaemons++] = d->pid;
 	return err;
 }
 

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -127,7 +126,7 @@ static void remove_dead_socket(struct volume *vol)
 	struct admin *a;
 
 	if (!admin_path(path, sizeof(path), vol->cfg->conf->run_dir, kind, vol->cfg->volume) &&
-	    !access(path, F_OK) &&
+	    admin_probe(path) == -ECONNREFUSED &&
 	    !admin_open(&a, vol->loop, path, volume_handlers, vol, why, sizeof(why)))
 		admin_close(a);
 }
@@ -236,6 +235,13 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 	return err ?: add_nodes(vol) ?: volume_make_coordinator(vol);
 }
 
+static uint32_t find_shard_number(void *ctx, uint32_t index)
+{
+	const struct volume_config *cfg = ((const struct volume *)ctx)->cfg;
+
+	return index < cfg->nshards ? cfg->shards[index].id : 0;
+}
+
 int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
 		const struct volume_ops *ops, void *ctx)
 {
@@ -252,6 +258,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 		.now_ns = &loop->now_ns,
 		.submit = volume_submit,
 		.older_name = volume_name_older,
+		.shard_number = find_shard_number,
 		.ctx = vol,
 	};
 	int err = blk_init(&vol->blk, &blk);

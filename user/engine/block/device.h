@@ -26,6 +26,8 @@ struct blk_config {
 	/* As co_submit(): see engine/coordinator/request.h. */
 	void (*submit)(void *ctx, struct co_req *req);
 	const char *(*older_name)(void *ctx, uint32_t older); /* see block.h; may be NULL */
+	/* For traces: the number in the cluster of co_req.shard; 0 = none. May be NULL. */
+	uint32_t (*shard_number)(void *ctx, uint32_t index);
 	void *ctx;
 };
 

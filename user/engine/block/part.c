@@ -94,6 +94,11 @@ struct blk_part *blk_take_part(struct blk_request *req, uint64_t offset)
 	return part;
 }
 
+static inline uint32_t find_shard_number(const struct blk *b, const struct co_req *r)
+{
+	return b->cfg.shard_number ? b->cfg.shard_number(b->cfg.ctx, r->shard) : 0;
+}
+
 static void record_outcome(struct blk_part *part)
 {
 	const struct co_req *r = &part->req;
@@ -102,7 +107,8 @@ static void record_outcome(struct blk_part *part)
 
 	XBD_ASSERT(req->outstanding > 0 && ch->outstanding >= req->outstanding);
 	XBD_PROBE(nbd_outcome, r, r->kind == CO_READ ? (void *)part->scratch : (void *)req,
-		  r->kind | (r->res < 0) << 8 | r->shard << 16 | (uint64_t)r->block << 32);
+		  r->kind | (r->res < 0) << 8 | r->shard << 16 | (uint64_t)r->block << 32,
+		  find_shard_number(ch->blk, r));
 	if (ch->stats && r->kind <= CO_FLUSH)
 		latency_count(&ch->stats->replicas, latency_of[r->kind],
 			      *ch->blk->cfg.now_ns - part->begin_ns);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/plural.h"
 #include "base/time.h"
 #include "engine/health/diagnose.h"
@@ -212,6 +213,11 @@ void volume_drop_query(struct volume *vol)
 	vol->handover.is_paused = false;
 }
 
+static bool is_querying(const struct volume *vol, enum standby_query_kind kind)
+{
+	return vol->standby.query && vol->standby.query->kind == kind;
+}
+
 /* Replaces a pending one. Clients are not served by a plan or a name that is in doubt. */
 static bool start_query(struct volume *vol, enum standby_query_kind kind)
 {
@@ -220,8 +226,9 @@ static bool start_query(struct volume *vol, enum standby_query_kind kind)
 	volume_drop_query(vol);
 	s->query = standby_query_start(vol, kind);
 	s->query_ns = volume_now(vol);
-	handover_pause(&vol->handover, vol->co,
-		       s->query && (kind == QUERY_PLAN || kind == QUERY_NAME));
+	handover_pause(
+		&vol->handover, vol->co,
+		s->query && (kind == QUERY_PLAN || GUARD(STANDBY_AWAITS_NAME, kind == QUERY_NAME)));
 	return s->query;
 }
 
@@ -335,7 +342,7 @@ static int handle_outdated(struct volume *vol)
 	bool stands_by = vol->handover.role == HANDOVER_STANDBY;
 	struct volume_standby *s = &vol->standby;
 
-	if (stands_by && s->query && s->query->kind == QUERY_PLAN)
+	if (stands_by && is_querying(vol, QUERY_PLAN))
 		return 0;
 	if (stands_by && !s->reloaded) {
 		s->reloaded = true;
@@ -424,7 +431,8 @@ static int run_standby(struct volume *vol)
 		return handle_outdated(vol);
 	if (!takes_part(vol))
 		return 0;
-	if (!vol->standby.has_checked_name && !h->is_paused &&
+	if (!vol->standby.has_checked_name && !is_querying(vol, QUERY_NAME) &&
+	    !is_querying(vol, QUERY_PLAN) &&
 	    (co_is_serving(vol->co) || (!opening && state != CO_STANDBY_BLIND)))
 		check_name_again(vol);
 	h->summoned = volume_now(vol) < vol->summoned_until;

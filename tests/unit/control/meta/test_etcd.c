@@ -9,12 +9,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "base/error.h"
+#include "control/meta/follow.h"
 #include "control/meta/lock.h"
 #include "control/meta/relay.h"
 #include "control/meta/write.h"
@@ -186,6 +188,44 @@ static void a_watch_tells_of_changes_only(void **state)
 	meta_close(m);
 }
 
+static void a_woken_watch_still_reports_changes(void **state)
+{
+	struct meta *m = open_at(conf.meta), *other = open_at(conf.meta);
+	int fd = eventfd(1, 0);
+	eventfd_t count;
+	uint32_t id;
+
+	assert_true(meta_await_news(m, 0, fd) > 0);
+	assert_int_equal(meta_await_news(m, 3600 * 1000, fd), 0);
+	assert_int_equal(eventfd_read(fd, &count), 0);
+	assert_int_equal(meta_shard_ids(other, 1, &id), 0);
+	assert_int_equal(meta_await_news(m, 3600 * 1000, fd), META_CHANGED);
+	meta_close(other);
+	meta_close(m);
+	close(fd);
+}
+
+static void versions_are_listed_from_the_first_name_to_the_last(void **state)
+{
+	static const char *const names[] = {"ra", "rb", "rc", "rc-1"};
+	struct meta *m = open_at(conf.meta);
+	json_auto_t *versions = NULL;
+	struct meta_volume v[4];
+
+	for (unsigned i = 0; i < 4; i++) {
+		v[i] = make_volume(names[i], 1);
+		assert_int_equal(meta_volume_put(m, &v[i]), 0);
+	}
+	assert_int_equal(meta_list_versions(m, "volume", "rb", "rc", &versions), 0);
+	for (unsigned i = 0; i < 4; i++) {
+		assert_int_equal(meta_find_version(versions, names[i]),
+				 i == 1 || i == 2 ? v[i].version : 0);
+		assert_int_equal(meta_volume_delete(m, names[i], v[i].version), 0);
+		meta_volume_free(&v[i]);
+	}
+	meta_close(m);
+}
+
 /* A second process is the export: it echoes one request. */
 static void a_request_is_relayed_without_a_change_of_records(void **state)
 {
@@ -265,6 +305,8 @@ int main(int argc, char **argv)
 		cmocka_unit_test(the_largest_transaction_is_all_or_nothing),
 		cmocka_unit_test(writers_at_once_get_different_numbers),
 		cmocka_unit_test(a_watch_tells_of_changes_only),
+		cmocka_unit_test(a_woken_watch_still_reports_changes),
+		cmocka_unit_test(versions_are_listed_from_the_first_name_to_the_last),
 		cmocka_unit_test(a_request_is_relayed_without_a_change_of_records),
 		cmocka_unit_test(a_change_whose_answer_is_lost_is_found_done),
 		cmocka_unit_test(without_any_answer_it_is_not_called_undone),

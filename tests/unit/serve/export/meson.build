@@ -37,3 +37,5 @@ test('export-a_stopping_export_delivers_its_results', find_program('a_stopping_e
     args: [xbd, xbdd], suite: 'unit', timeout: 60)
 test('export-a_worker_serves_many_volumes', find_program('a_worker_serves_many_volumes'), args: [xbd, xbdd],
     suite: 'unit', timeout: 120)
+test('export-a_worker_shares_the_metadata', find_program('a_worker_shares_the_metadata'), args: [xbd, xbdd],
+    suite: slow_unit, timeout: 180)

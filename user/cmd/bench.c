@@ -19,17 +19,21 @@ struct bench {
 	struct cli *c;
 	const char *name;
 	struct xbd_volume *v;
-	struct bench_case cases[BENCH_CASES_MAX];
-	unsigned ncases, nresults, seconds;
+	struct bench_plan plan, guests;
+	unsigned nresults, seconds;
 	struct bench_result *results;
 	bool live; /* a line on the terminal is renewed */
 };
+
+#define GUESTS (1u << BENCH_FILL) /* beside the bits of the patterns */
 
 /* A bit for each pattern that --rw selects; 0 = it is invalid. */
 static unsigned parse_patterns(const char *rw, bool has_volume)
 {
 	if (!rw)
 		return has_volume ? 1u << BENCH_READ : ~0u;
+	if (!strcmp(rw, "guests"))
+		return GUESTS;
 	if (!strcmp(rw, "both"))
 		return 1u << BENCH_READ | 1u << BENCH_WRITE;
 	for (enum bench_pattern p = 0; p < BENCH_FILL; p++)
@@ -59,8 +63,22 @@ static void list_cases(struct bench *b, unsigned patterns)
 							   c.pattern == BENCH_DATABASE ? 1 : 32);
 			patterns &= ~(1u << c.pattern);
 		}
-		b->cases[b->ncases++] = c;
+		b->plan.cases[b->plan.ncases++] = c;
 	}
+}
+
+/* With --block-size or --depth they run only on request, and each pattern once. */
+static void list_guest_cases(struct bench *b)
+{
+	const struct cmd_line *line = &b->c->line;
+	uint32_t bytes = (uint32_t)cmd_opt_size(line, "block-size", 4096);
+	uint32_t depth = (uint32_t)cmd_opt_number(line, "depth", 1);
+
+	b->guests = (struct bench_plan){
+		{{BENCH_WRITE, bytes, depth}, {BENCH_READ, bytes, depth}, {BENCH_WRITE, bytes, 4}},
+		3};
+	if (cmd_opt(line, "block-size") || cmd_opt(line, "depth"))
+		b->guests.ncases = cmd_opt(line, "rw") ? 2 : 0;
 }
 
 static int plan_cases(struct bench *b)
@@ -73,12 +91,16 @@ static int plan_cases(struct bench *b)
 
 	if (!patterns)
 		return cli_usage(
-			b->c, "--rw must be read, write, both, mixed or database, not \"%s\"", rw);
+			b->c,
+			"--rw must be read, write, both, mixed, database or guests, not \"%s\"",
+			rw);
 	if (bytes < BLOCK_LEAST || bytes > 32 << 20 || bytes % BLOCK_LEAST)
 		return cli_usage(b->c, "--block-size must be a multiple of 512 bytes, at most 32M");
 	if (b->name && (cmd_opt(line, "size") || cmd_opt(line, "replicas")))
 		return cli_usage(b->c,
 				 "--size and --replicas are for scratch volumes: omit VOLUME");
+	if (b->name && patterns == GUESTS)
+		return cli_usage(b->c, "--rw guests uses scratch volumes: omit VOLUME");
 	if (!b->name && (cmd_opt(line, "force") || cmd_opt(line, "destroy-data")))
 		return cli_usage(b->c, "--force and --destroy-data need a VOLUME");
 	if (size < SCRATCH_SIZE_MIN || size > PLACE_SHARD_MAX)
@@ -89,6 +111,8 @@ static int plan_cases(struct bench *b)
 			"--rw %s overwrites the data on volume %s: add --destroy-data to confirm",
 			rw, b->name);
 	list_cases(b, patterns);
+	if (patterns & GUESTS)
+		list_guest_cases(b);
 	b->seconds = (unsigned)cmd_opt_number(line, "seconds", SECONDS);
 	return CMD_OK;
 }
@@ -109,7 +133,7 @@ static int check_free(struct cli *c, const char *name)
 
 static int open_volume(struct bench *b)
 {
-	bool writes = b->cases[b->ncases - 1].pattern != BENCH_READ;
+	bool writes = b->plan.cases[b->plan.ncases - 1].pattern != BENCH_READ;
 	struct xbd_health h = {.phase = XBD_OPENING};
 	int n;
 
@@ -151,7 +175,7 @@ static bool show_progress(void *ctx, const struct bench_result *r)
 
 	if (b->live) {
 		printf(CLEAR_LINE "%u of %u: %s: %.0f s, %.0f per second", b->nresults + 1,
-		       b->ncases, CASE_TEXT(&r->of), r->seconds, bench_per_second(r));
+		       b->plan.ncases, CASE_TEXT(&r->of), r->seconds, bench_per_second(r));
 		fflush(stdout);
 	}
 	return !process_is_stopping();
@@ -160,14 +184,15 @@ static bool show_progress(void *ctx, const struct bench_result *r)
 static int measure(struct bench *b)
 {
 	const struct bench_watch watch = {.tick = show_progress, .ctx = b};
+	const struct bench_target target = {{b->v}, 1};
 	struct xbd_limits limits;
 	int err = 0;
 
 	xbd_get_limits(b->v, &limits);
-	if (limits.size < b->cases[0].block_size)
+	if (limits.size < b->plan.cases[0].block_size)
 		return cli_error(b->c, -EINVAL, "the volume is smaller than --block-size");
-	for (unsigned i = 0; i < b->ncases && !err && !process_is_stopping(); i++) {
-		err = bench_run(b->v, &b->cases[i], b->seconds, &watch, &b->results[i]);
+	for (unsigned i = 0; i < b->plan.ncases && !err && !process_is_stopping(); i++) {
+		err = bench_run(&target, &b->plan.cases[i], b->seconds, &watch, &b->results[i]);
 		b->nresults += !err;
 	}
 	if (b->live)
@@ -213,17 +238,24 @@ int cmd_bench(struct cli *c)
 	int err = plan_cases(&b);
 
 	if (!err && !b.name &&
-	    (uint64_t)b.cases[0].block_size * b.cases[0].depth > SCRATCH_BUFFERS_MAX)
+	    (uint64_t)b.plan.cases[0].block_size * b.plan.cases[0].depth > SCRATCH_BUFFERS_MAX)
 		err = cli_error(c, -EINVAL,
 				"each scratch volume would need more than %s of buffers: lower "
 				"--block-size or --depth",
 				SIZE_TEXT(SCRATCH_BUFFERS_MAX));
+	if (!err && b.guests.ncases &&
+	    (uint64_t)b.guests.cases[0].block_size * b.guests.cases[0].depth * BENCH_GUESTS >
+		    SCRATCH_BUFFERS_MAX)
+		err = cli_error(c, -EINVAL,
+				"%u volumes would need more than %s of buffers: lower --block-size "
+				"or --depth",
+				BENCH_GUESTS, SIZE_TEXT(SCRATCH_BUFFERS_MAX));
 	if (!err && b.name && !cmd_opt(&c->line, "force"))
 		err = check_free(c, b.name);
 	err = err ?: chart_file_begin(c, &svg);
 	if (err)
 		return err;
 	err = b.name ? bench_volume(&b, svg.out)
-		     : bench_cluster(c, b.cases, b.ncases, b.seconds, svg.out);
+		     : bench_cluster(c, &b.guests, &b.plan, b.seconds, svg.out);
 	return chart_file_end(c, &svg, err);
 }

@@ -22,13 +22,24 @@ json_t *bench_json(const struct bench_result *results, unsigned n);
 double bench_draw(FILE *f, const struct bench_result *results, unsigned n, double y);
 void bench_svg(FILE *f, const char *title, const struct bench_result *results, unsigned n);
 
-/* Without a volume. Returns the exit code. svg may be NULL. */
-int bench_cluster(struct cli *c, const struct bench_case *cases, unsigned ncases, unsigned seconds,
-		  FILE *svg);
+struct bench_plan {
+	struct bench_case cases[BENCH_CASES_MAX];
+	unsigned ncases;
+};
 
-/* In bench_report.c; b has at least one result. */
-void bench_report_print(const struct cluster_bench *b);
-json_t *bench_report_json(const struct cluster_bench *b);
-void bench_report_svg(FILE *f, const struct cluster_bench *b);
+/*
+ * Without a volume: first `guests` on the volumes of one worker, then `nodes` on volumes that cover
+ * all nodes. One may be empty. Returns the exit code. svg may be NULL.
+ */
+int bench_cluster(struct cli *c, const struct bench_plan *guests, const struct bench_plan *nodes,
+		  unsigned seconds, FILE *svg);
+
+/* In bench_report.c. At least one of the two has a result. */
+struct bench_report {
+	struct cluster_bench guests, nodes;
+};
+void bench_report_print(const struct bench_report *r);
+json_t *bench_report_json(const struct bench_report *r);
+void bench_report_svg(FILE *f, const struct bench_report *r);
 
 #endif

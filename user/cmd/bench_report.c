@@ -86,9 +86,18 @@ static struct line describe_volumes(const struct cluster_bench *b)
 	const struct scratch *s = &b->scratch;
 
 	return format_line(
-		"%u scratch volume%s with %u replica%s and %s of data; the depth is per volume",
-		s->nvolumes, PLURAL(s->nvolumes), s->replicas, PLURAL(s->replicas),
-		SIZE_TEXT(b->data_bytes));
+		"%u scratch volume%s%s with %u replica%s and %s of data; the depth is per volume",
+		s->nvolumes, PLURAL(s->nvolumes), s->count ? " in one worker," : "", s->replicas,
+		PLURAL(s->replicas), SIZE_TEXT(b->data_bytes));
+}
+
+static void add_row(struct out *o, const char *title, const struct bench_result *r,
+		    const char *limit)
+{
+	OUT_ROW(o, title, FORMAT("%.0f", bench_per_second(r)),
+		FORMAT("%.1f", bench_mib_per_second(r)), TIME_TEXT(trace_hist_mean(&r->hist)),
+		TIME_TEXT(trace_hist_part(&r->hist, 500)),
+		TIME_TEXT(trace_hist_part(&r->hist, 990)), limit);
 }
 
 static void print_workloads(const struct cluster_bench *b)
@@ -96,14 +105,11 @@ static void print_workloads(const struct cluster_bench *b)
 	struct out *o =
 		OUT_NEW("workload", ">per second", ">MiB/s", ">mean", ">p50", ">p99", "limit");
 
+	puts(describe_volumes(b).text);
 	for (unsigned i = 0; i < b->nresults; i++) {
-		const struct bench_result *r = &b->results[i];
-
-		OUT_ROW(o, WORKLOAD(b, i), FORMAT("%.0f", bench_per_second(r)),
-			FORMAT("%.1f", bench_mib_per_second(r)),
-			TIME_TEXT(trace_hist_mean(&r->hist)),
-			TIME_TEXT(trace_hist_part(&r->hist, 500)),
-			TIME_TEXT(trace_hist_part(&r->hist, 990)), name_limit(b, i).text);
+		add_row(o, WORKLOAD(b, i), &b->results[i], name_limit(b, i).text);
+		if (b->raw[i].seconds > 0)
+			add_row(o, FORMAT("  raw device of %s", b->raw_node), &b->raw[i], "");
 	}
 	out_print_apart(o);
 }
@@ -129,11 +135,26 @@ static void print_nodes(const struct cluster_bench *b, const struct limit_eviden
 	out_print(o);
 }
 
-void bench_report_print(const struct cluster_bench *b)
+/* The run that names the cluster's limit. */
+static const struct cluster_bench *find_last_run(const struct bench_report *r)
 {
+	return r->nodes.nresults ? &r->nodes : &r->guests;
+}
+
+static bool has_both_runs(const struct bench_report *r)
+{
+	return r->guests.nresults && r->nodes.nresults;
+}
+
+void bench_report_print(const struct bench_report *r)
+{
+	const struct cluster_bench *b = find_last_run(r);
 	size_t at = limit_choose(b->limits, b->nresults);
 
-	puts(describe_volumes(b).text);
+	if (has_both_runs(r)) {
+		print_workloads(&r->guests);
+		putchar('\n');
+	}
 	print_workloads(b);
 	printf("\nduring %s:\n", WORKLOAD(b, at));
 	print_nodes(b, &b->evidence[at]);
@@ -184,13 +205,27 @@ static void add_evidence(json_t *result, const struct cluster_bench *b, size_t i
 		  "nodes", nodes);
 }
 
-json_t *bench_report_json(const struct cluster_bench *b)
+static json_t *raw_json(const struct cluster_bench *b, size_t i)
+{
+	const struct bench_result *r = &b->raw[i];
+
+	if (r->seconds <= 0)
+		return NULL;
+	return json_pack("{s:s, s:f, s:I, s:I, s:I}", "node", b->raw_node, "per_second",
+			 bench_per_second(r), "mean_ns", (json_int_t)trace_hist_mean(&r->hist),
+			 "p50_ns", (json_int_t)trace_hist_part(&r->hist, 500), "p99_ns",
+			 (json_int_t)trace_hist_part(&r->hist, 990));
+}
+
+static json_t *run_json(const struct cluster_bench *b)
 {
 	const struct scratch *s = &b->scratch;
 	json_t *results = bench_json(b->results, b->nresults), *nodes = json_array();
 
-	for (size_t i = 0; i < b->nresults; i++)
+	for (size_t i = 0; i < b->nresults; i++) {
 		add_evidence(json_array_get(results, i), b, i);
+		PACK_INTO(json_array_get(results, i), "{s:o?}", "raw_device", raw_json(b, i));
+	}
 	for (size_t i = 0; i < s->nodes.n; i++)
 		PACK_ITEM(nodes, "{s:s, s:s?, s:i, s:s?}", "name", s->nodes.node[i].name,
 			  "datapath", b->datapaths[i], "replicas", (int)s->use[i].replicas,
@@ -200,6 +235,14 @@ json_t *bench_report_json(const struct cluster_bench *b)
 			 (json_int_t)b->data_bytes, "network_why", b->health.bpf_why, "limit",
 			 limit_json(b, limit_choose(b->limits, b->nresults)), "nodes", nodes,
 			 "results", results);
+}
+
+json_t *bench_report_json(const struct bench_report *r)
+{
+	json_t *report = run_json(find_last_run(r));
+
+	PACK_INTO(report, "{s:o?}", "guests", r->guests.nresults ? run_json(&r->guests) : NULL);
+	return report;
 }
 
 static void draw_bar(FILE *f, unsigned column, double y, double share, bool is_limit,
@@ -234,8 +277,27 @@ static void draw_node(FILE *f, const struct cluster_bench *b, size_t at, size_t 
 			 kind == LIMIT_LINK || kind == LIMIT_HOST_LINK, TIME_TEXT(n->queue_ns));
 }
 
-void bench_report_svg(FILE *f, const struct cluster_bench *b)
+/* As bench_draw. */
+static double draw_latencies(FILE *f, const struct bench_report *r, double y)
 {
+	const struct cluster_bench *runs[] = {&r->guests, &r->nodes};
+	double height = 0;
+
+	for (unsigned i = 0; i < 2; i++) {
+		if (has_both_runs(r)) {
+			height += ROW_H;
+			if (f)
+				chart_text(f, CHART_LEFT, y + height, "strong",
+					   describe_volumes(runs[i]).text);
+		}
+		height += bench_draw(f, runs[i]->results, runs[i]->nresults, y + height);
+	}
+	return height;
+}
+
+void bench_report_svg(FILE *f, const struct bench_report *r)
+{
+	const struct cluster_bench *b = find_last_run(r);
 	static const char *const heads[] = {"CPU", "disk busy, time per request",
 					    "link queue, as a part of the latency"};
 	size_t at = limit_choose(b->limits, b->nresults);
@@ -243,7 +305,7 @@ void bench_report_svg(FILE *f, const struct cluster_bench *b)
 	double y = CHART_TOP + 18, panels = y + ROW_H * (double)(e->nnodes + 3);
 	struct line legend = describe_volumes(b);
 
-	chart_begin(f, panels + bench_draw(NULL, b->results, b->nresults, 0),
+	chart_begin(f, panels + draw_latencies(NULL, r, 0),
 		    FORMAT("Limit of the cluster: %s", name_limit(b, at).text));
 	chart_text(f, CHART_LEFT, 60, "legend", legend.text);
 	chart_legend_of_lines(f, CHART_LEFT + (double)strlen(legend.text) * LETTER_W, 60);
@@ -256,6 +318,6 @@ void bench_report_svg(FILE *f, const struct cluster_bench *b)
 	chart_text(f, CHART_LEFT, y += ROW_H, "name", "this host");
 	draw_bar(f, 0, y, e->host_busy > e->cpu.run ? e->host_busy : e->cpu.run,
 		 b->limits[at].kind == LIMIT_HOST_CPU, describe_host(e).text);
-	(void)bench_draw(f, b->results, b->nresults, panels);
+	(void)draw_latencies(f, r, panels);
 	chart_end(f);
 }

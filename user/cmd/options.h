@@ -393,7 +393,7 @@ static const struct cmd_opt opts_trace[] = {
 };
 
 static const struct cmd_opt opts_bench[] = {
-	OPTION("rw", "read|write|both|mixed|database", OPT_TEXT,
+	OPTION("rw", "read|write|both|mixed|database|guests", OPT_TEXT,
 	       "workload; default: read on a VOLUME, all of them on the cluster"),
 	FLAG("destroy-data", "allow the benchmark to overwrite the volume"),
 	OPTION("block-size", "SIZE", OPT_SIZE, "request size; default: 4K"),
@@ -402,7 +402,8 @@ static const struct cmd_opt opts_bench[] = {
 	       .max = 86400),
 	OPTION("replicas", "N", OPT_NUMBER, "replicas of each scratch volume; default: 3", .min = 1,
 	       .max = 5),
-	OPTION("size", "SIZE", OPT_SIZE, "maximum size of each scratch volume; default: 1G"),
+	OPTION("size", "SIZE", OPT_SIZE,
+	       "maximum size of each scratch volume; default: 1G, for guests 64M"),
 	OPTION("svg", "FILE", OPT_PATH, "write the latency distributions to an SVG file"),
 	FLAG("force", "take over the volume even if another host owns it"),
 	{NULL},

@@ -3,8 +3,10 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "observe/bench/meter.h"
+#include "observe/bench/raw.h"
 #include "observe/bench/worker.h"
 #include "sys/io/clock.h"
 #include "sys/io/cpu.h"
@@ -50,7 +52,7 @@ static int count_busy(struct run *r)
 		if (w->busy)
 			busy++;
 		else if (w->err)
-			return cluster_fail(r->cl, w->err, "volume %s: %s", w->name, w->why);
+			return cluster_fail(r->cl, w->err, "%s", w->why);
 	return busy;
 }
 
@@ -80,15 +82,22 @@ static int run_workers(struct run *r, const struct bench_case *job, const char *
 	return await_workers(r, stage);
 }
 
+static uint32_t count_workers(const struct scratch *s)
+{
+	return s->count ? 1 : s->nvolumes;
+}
+
 static int open_volumes(struct run *r)
 {
+	const struct scratch *s = &r->b->scratch;
 	int err;
 
-	for (; r->nworkers < r->b->scratch.nvolumes; r->nworkers++) {
+	for (; r->nworkers < count_workers(s); r->nworkers++) {
 		struct worker *w = &r->workers[r->nworkers];
 
 		w->conf = r->cl->conf;
-		w->name = r->b->scratch.volumes[r->nworkers].intent.name;
+		w->volumes = &s->volumes[r->nworkers];
+		w->nvolumes = s->count ?: 1;
 		err = worker_start(w);
 		if (err)
 			return cluster_fail(r->cl, err, "cannot start a thread: %s",
@@ -116,7 +125,7 @@ static int fill_volumes(struct run *r)
 	err = run_workers(r, &fill, "filling the scratch volumes");
 	for (uint32_t i = 0; !err && i < r->nworkers; i++)
 		r->span = min_u64(r->span, r->workers[i].result.submitted * fill.block_size);
-	r->b->data_bytes = r->span * r->nworkers;
+	r->b->data_bytes = r->span * r->b->scratch.nvolumes;
 	return err;
 }
 
@@ -138,7 +147,8 @@ static void sum_paths(const struct run *r, const struct xbd_uuid *store, struct 
 	uint64_t congested = 0;
 
 	for (const struct worker *w = r->workers; w < r->workers + r->nworkers; w++)
-		for (const struct worker_path *p = w->path; p < w->path + XBD_REPLICAS_MAX; p++) {
+		for (const struct worker_path *p = w->path;
+		     p < w->path + (size_t)w->nvolumes * XBD_REPLICAS_MAX; p++) {
 			if (!uuid_equal(&p->store, store))
 				continue;
 			trace_hist_add(&queue, &p->queue);
@@ -194,6 +204,35 @@ static int measure_next(struct run *r)
 	return 0;
 }
 
+static bool report_raw_progress(void *ctx, const struct bench_result *so_far)
+{
+	struct run *r = ctx;
+
+	report_progress(r, "reading the raw device", 0);
+	return !r->stopped;
+}
+
+/* Raw writes would destroy the store. */
+static void measure_raw(struct run *r, unsigned i)
+{
+	const struct bench_watch watch = {.tick = report_raw_progress, .ctx = r};
+	struct cluster_bench *b = r->b;
+	int fd, err;
+
+	if (!b->scratch.count || b->cases[i].pattern != BENCH_READ || r->stopped)
+		return;
+	fd = raw_open(r->cl, &b->scratch, &b->raw_node);
+	if (fd < 0)
+		return;
+	err = raw_run(fd, &b->cases[i], b->scratch.count, b->seconds, &watch, &b->raw[i]);
+	close(fd);
+	if (!err)
+		return;
+	b->raw[i].seconds = 0;
+	cluster_note(r->cl, "cannot read the raw device of node %s: %s", b->raw_node,
+		     xbd_strerror(err));
+}
+
 static int run_stages(struct run *r)
 {
 	int err = open_volumes(r);
@@ -205,6 +244,8 @@ static int run_stages(struct run *r)
 		if (r->stopped)
 			break;
 		err = measure_next(r);
+		if (!err)
+			measure_raw(r, r->b->nresults - 1);
 	}
 	stop_early(r);
 	for (uint32_t i = 0; i < r->nworkers; i++)
@@ -214,7 +255,7 @@ static int run_stages(struct run *r)
 
 static int load_volumes(struct cluster *cl, struct cluster_bench *b)
 {
-	struct worker *workers = calloc(b->scratch.nvolumes, sizeof(*workers));
+	struct worker *workers = calloc(count_workers(&b->scratch), sizeof(*workers));
 	struct meter *meters = calloc(b->scratch.nodes.n, sizeof(*meters));
 	struct run r = {.cl = cl, .b = b, .workers = workers, .meters = meters};
 	int err;

@@ -16,12 +16,15 @@ struct cluster_bench {
 	/* Now and then; `stage` is NULL while cases[nresults] runs. False ends the run early. */
 	bool (*progress)(void *ctx, const char *stage, double seconds, uint64_t requests);
 	void *ctx;
-	struct scratch scratch;
+	struct scratch scratch; /* with a count, one worker serves all volumes; else each has one */
 
 	unsigned nresults;
 	struct bench_result results[BENCH_CASES_MAX]; /* of all volumes together */
 	struct limit_evidence evidence[BENCH_CASES_MAX];
 	struct limit limits[BENCH_CASES_MAX];
+	/* With one worker: its reads on the device of this node. Without seconds: not measured. */
+	struct bench_result raw[BENCH_CASES_MAX];
+	const char *raw_node;
 	const char **datapaths;	  /* by node; NULL = unknown */
 	uint64_t data_bytes;	  /* that the workloads address, in all volumes */
 	struct xbd_health health; /* of a volume with the fewest BPF offloads */

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
+#include "serve/lib/internal.h"
 #include "sys/io/clock.h"
 #include "observe/trace/hist.h"
 
@@ -15,8 +17,9 @@
 #define ALIGN		   4096u
 
 struct load {
-	struct xbd_volume *v;
+	const struct bench_target *target;
 	struct bench_result *out;
+	uint64_t submitted[BENCH_GUESTS];
 	uint64_t places; /* blocks that fit the volume */
 	uint64_t random;
 	unsigned under_way;
@@ -26,17 +29,10 @@ struct load {
 
 struct slot {
 	struct load *load;
+	unsigned volume;
 	uint8_t *buffer;
 	uint64_t began_ns;
 };
-
-static uint64_t next_random(struct load *l)
-{
-	l->random ^= l->random << 13; /* xorshift64, Marsaglia 2003 */
-	l->random ^= l->random >> 7;
-	l->random ^= l->random << 17;
-	return l->random;
-}
 
 static void handle_end(void *arg, int result);
 
@@ -44,19 +40,22 @@ static void start_request(struct slot *s)
 {
 	struct load *l = s->load;
 	const struct bench_case *c = &l->out->of;
+	struct xbd_volume *v = l->target->v[s->volume];
+	uint64_t *submitted = &l->submitted[s->volume];
 	bool is_sequential = c->pattern == BENCH_DATABASE || c->pattern == BENCH_FILL;
-	bool write = c->pattern == BENCH_MIXED ? next_random(l) % 100 >= MIXED_READ_PERCENT
-					       : c->pattern != BENCH_READ;
-	uint64_t at =
-		(is_sequential ? l->out->submitted : next_random(l)) % l->places * c->block_size;
+	bool write = c->pattern == BENCH_MIXED
+			     ? bench_next_random(&l->random) % 100 >= MIXED_READ_PERCENT
+			     : c->pattern != BENCH_READ;
+	uint64_t at = (is_sequential ? *submitted : bench_next_random(&l->random)) % l->places *
+		      c->block_size;
 	int err;
 
-	if (c->pattern == BENCH_FILL && l->out->submitted == l->places)
+	if (c->pattern == BENCH_FILL && *submitted == l->places)
 		return;
-	l->out->submitted++;
+	++*submitted;
 	s->began_ns = clock_read_ns(CLOCK_MONOTONIC);
-	err = write ? xbd_write(l->v, s->buffer, c->block_size, at, handle_end, s)
-		    : xbd_read(l->v, s->buffer, c->block_size, at, handle_end, s);
+	err = write ? xbd_write(v, s->buffer, c->block_size, at, handle_end, s)
+		    : xbd_read(v, s->buffer, c->block_size, at, handle_end, s);
 	if (err && !l->error)
 		l->error = err;
 	l->under_way += !err;
@@ -77,6 +76,11 @@ static void handle_end(void *arg, int result)
 	start_request(s);
 }
 
+static int run_volumes(const struct bench_target *t, int timeout_ms)
+{
+	return t->group ? lib_group_run(t->group, timeout_ms) : xbd_run(t->v[0], timeout_ms);
+}
+
 /* Until time is up, the user has had enough, or something fails. */
 static void run_load(struct load *l, unsigned seconds, const struct bench_watch *w)
 {
@@ -86,7 +90,7 @@ static void run_load(struct load *l, unsigned seconds, const struct bench_watch 
 	bool goes_on = true;
 
 	while (!l->error && goes_on && l->under_way && now < until) {
-		int n = xbd_run(l->v, TICK_MS);
+		int n = run_volumes(l->target, TICK_MS);
 
 		l->error = n < 0 ? n : l->error;
 		now = clock_read_ns(CLOCK_MONOTONIC);
@@ -98,7 +102,7 @@ static void run_load(struct load *l, unsigned seconds, const struct bench_watch 
 		goes_on = w->tick(w->ctx, l->out);
 	}
 	l->ending = true;
-	while (l->under_way && xbd_run(l->v, w->abandon ? STALL_MS : -1) > 0)
+	while (l->under_way && run_volumes(l->target, w->abandon ? STALL_MS : -1) > 0)
 		;
 	if (l->under_way && w->abandon) { /* the library must let go of the buffers */
 		l->error = l->error ?: -ETIMEDOUT;
@@ -106,31 +110,35 @@ static void run_load(struct load *l, unsigned seconds, const struct bench_watch 
 	}
 }
 
-int bench_run(struct xbd_volume *v, const struct bench_case *c, unsigned seconds,
+int bench_run(const struct bench_target *t, const struct bench_case *c, unsigned seconds,
 	      const struct bench_watch *w, struct bench_result *out)
 {
 	size_t bytes = (c->block_size + ALIGN - 1) / ALIGN * ALIGN;
-	struct slot *slots = calloc(c->depth, sizeof(*slots));
-	uint8_t *buffers = aligned_alloc(ALIGN, bytes * c->depth);
-	struct load l = {.v = v, .out = out, .random = clock_read_ns(CLOCK_MONOTONIC) | 1};
+	unsigned depth = c->depth * t->n;
+	struct slot *slots = calloc(depth, sizeof(*slots));
+	uint8_t *buffers = aligned_alloc(ALIGN, bytes * depth);
+	struct load l = {.target = t, .out = out, .random = clock_read_ns(CLOCK_MONOTONIC) | 1};
 	struct xbd_limits limits;
 
-	*out = (struct bench_result){.of = *c};
-	xbd_get_limits(v, &limits);
+	*out = (struct bench_result){.of = *c, .submitted = UINT64_MAX};
+	xbd_get_limits(t->v[0], &limits);
 	l.places = (c->span ?: limits.size) / c->block_size;
 	XBD_ASSERT(l.places);
 	if (!slots || !buffers)
 		l.error = -ENOMEM;
 	/* Data that no disk makes smaller. */
-	for (size_t i = 0; !l.error && c->pattern != BENCH_READ && i < bytes * c->depth;
+	for (size_t i = 0; !l.error && c->pattern != BENCH_READ && i < bytes * depth;
 	     i += sizeof(uint64_t))
-		*(uint64_t *)(buffers + i) = next_random(&l);
-	for (unsigned i = 0; !l.error && i < c->depth; i++) {
-		slots[i] = (struct slot){.load = &l, .buffer = buffers + i * bytes};
+		*(uint64_t *)(buffers + i) = bench_next_random(&l.random);
+	for (unsigned i = 0; !l.error && i < depth; i++) {
+		slots[i] = (struct slot){
+			.load = &l, .volume = i % t->n, .buffer = buffers + i * bytes};
 		start_request(&slots[i]);
 	}
 	if (slots && buffers)
 		run_load(&l, seconds, w);
+	for (unsigned i = 0; i < t->n; i++)
+		out->submitted = min_u64(out->submitted, l.submitted[i]);
 	free(buffers);
 	free(slots);
 	return l.error;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* A thread that keeps one scratch volume open and runs workloads on it, as its export would. */
+/* A thread that keeps scratch volumes open and runs workloads on them, as their export would. */
 #ifndef XBD_BENCH_WORKER_H
 #define XBD_BENCH_WORKER_H
 
@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "observe/bench/load.h"
-#include "control/cluster.h"
+#include "ops/volume/scratch.h"
 #include "engine/health/limit.h"
 
 /* Samples of the path to one replica. */
@@ -20,9 +20,10 @@ struct worker_path {
 
 struct worker {
 	const struct xbd_conf *conf;
-	const char *name;
+	const struct scratch_volume *volumes;
+	unsigned nvolumes; /* at most BENCH_GUESTS */
 
-	atomic_bool busy;	    /* it opens the volume or runs a workload */
+	atomic_bool busy;	    /* it opens the volumes or runs a workload */
 	atomic_bool cancel;	    /* set by the caller: end that early */
 	atomic_bool lags;	    /* a replica is out of sync */
 	_Atomic uint64_t completed; /* requests of the workload so far */
@@ -32,7 +33,7 @@ struct worker {
 	unsigned seconds;
 	struct bench_result result;
 	struct limit_cpu cpu;
-	struct worker_path path[XBD_REPLICAS_MAX];
+	struct worker_path path[BENCH_GUESTS * XBD_REPLICAS_MAX]; /* by volume and slot */
 	struct xbd_health health;
 	int err; /* after an error it can only be stopped */
 	char why[CLUSTER_WHY_MAX];
@@ -40,14 +41,15 @@ struct worker {
 	/* private */
 	pthread_t thread;
 	atomic_bool quit;
-	struct xbd_volume *v;
+	struct xbd_conf own_conf;
+	struct bench_target target;
 };
 
-/* w is zeroed but for conf and name. Begins to open the volume. 0 or negative errno. */
+/* w is zeroed but for its first three fields. Begins to open the volumes. 0 or negative errno. */
 int worker_start(struct worker *w);
 /* The worker is not busy. */
 void worker_submit(struct worker *w, const struct bench_case *job, unsigned seconds);
-/* Returns when the volume is closed. */
+/* Returns when the volumes are closed. */
 void worker_stop(struct worker *w);
 
 #endif

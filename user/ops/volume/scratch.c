@@ -83,14 +83,20 @@ static uint32_t choose_node(const struct scratch *s, const uint32_t *taken, uint
 	return best;
 }
 
+static bool needs_volume(const struct scratch *s, uint32_t usable, uint32_t covered)
+{
+	if (s->count)
+		return s->nvolumes < s->count;
+	return covered < usable || s->nvolumes < min_u64(usable, VOLUMES_ENOUGH);
+}
+
 static void place_volumes(struct scratch *s, uint32_t usable)
 {
-	for (uint32_t covered = 0;
-	     covered < usable || s->nvolumes < min_u64(usable, VOLUMES_ENOUGH);) {
+	for (uint32_t covered = 0; needs_volume(s, usable, covered);) {
 		uint32_t *node = s->volumes[s->nvolumes++].node;
 
-		XBD_ASSERT(s->nvolumes <=
-			   usable); /* each begins on an unused node, if there is one */
+		/* Each begins on an unused node, if there is one. */
+		XBD_ASSERT(s->nvolumes <= (s->count ?: usable));
 		for (uint32_t k = 0; k < s->replicas; k++) {
 			node[k] = choose_node(s, node, k);
 			covered += !s->use[node[k]].replicas++;
@@ -98,20 +104,42 @@ static void place_volumes(struct scratch *s, uint32_t usable)
 	}
 }
 
-/* Half of the headroom stays free, for overwrites and for other volumes. */
+/* An overcommitted store reserves only a quarter, so its promises say little. */
+static uint64_t find_room(const struct cluster *cl, const struct xbd_info *info, uint64_t promised)
+{
+	uint64_t headroom = scratch_headroom(cl, info);
+
+	if (promised > info->blocks)
+		return headroom;
+	return min_u64(headroom, (info->blocks - promised) * XBD_BLOCK_SIZE);
+}
+
+/* Half of the room stays free, for overwrites and for other volumes. */
 static int fit_size(struct cluster *cl, struct scratch *s)
 {
-	for (size_t i = 0; i < s->nodes.n; i++) {
+	AUTO(meta_volumes) volumes = {0};
+	int err = cluster_list_volumes(cl, &volumes);
+	uint64_t *promised;
+
+	if (err)
+		return err;
+	promised = domains_count_promised(&s->nodes, volumes.at, volumes.n);
+	if (!promised)
+		return cluster_fail_memory(cl);
+	for (size_t i = 0; !err && i < s->nodes.n; i++) {
 		if (!s->use[i].replicas)
 			continue;
-		s->size = min_u64(s->size, scratch_headroom(cl, &s->nodes.live[i].info) / 2 /
+		s->size = min_u64(s->size, find_room(cl, &s->nodes.live[i].info, promised[i]) / 2 /
 						   s->use[i].replicas);
 		s->size -= s->size % SCRATCH_SIZE_MIN;
 		if (!s->size)
-			return cluster_fail(cl, -ENOSPC, "node %s has too little free space",
-					    s->nodes.node[i].name);
+			err = cluster_fail(cl, -ENOSPC,
+					   "node %s has too little space that is free and not "
+					   "reserved; see \"xbd df\"",
+					   s->nodes.node[i].name);
 	}
-	return 0;
+	free(promised);
+	return err;
 }
 
 static int plan_volumes(struct cluster *cl, struct scratch *s)
@@ -119,7 +147,7 @@ static int plan_volumes(struct cluster *cl, struct scratch *s)
 	int usable;
 
 	s->use = calloc(s->nodes.n + 1, sizeof(*s->use));
-	s->volumes = calloc(s->nodes.n + 1, sizeof(*s->volumes));
+	s->volumes = calloc(s->count ?: s->nodes.n + 1, sizeof(*s->volumes));
 	if (!s->use || !s->volumes)
 		return cluster_fail_memory(cl);
 	usable = select_nodes(cl, s);

@@ -24,6 +24,7 @@ struct scratch_volume {
 struct scratch {
 	/* Set by the caller, and adjusted by scratch_create(). */
 	uint32_t replicas; /* 0 = 3, or as many as there are usable nodes */
+	uint32_t count;	   /* of volumes; 0 = as many as cover all usable nodes */
 	uint64_t size;	   /* of each volume, at most */
 
 	struct nodes nodes;

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # What commands of this project link, so that they need no shared library.
-lib_library = static_library('xbd_library', 'poll.c', 'request.c', 'state.c', 'turn.c', 'volume.c',
+lib_library = static_library('xbd_library', 'group.c', 'poll.c', 'request.c', 'state.c', 'turn.c', 'volume.c',
     include_directories: inc, dependencies: [open_volume, control])
 library_static = declare_dependency(link_with: lib_library, include_directories: inc,
     dependencies: [open_volume, control])

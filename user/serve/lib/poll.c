@@ -31,6 +31,7 @@ static void arm_timer(struct lib_poll *p, uint64_t now_ns, uint64_t deadline_ns)
 
 void lib_poll_signal(struct xbd_volume *v)
 {
+	loop_task_wake(v->config.task);
 	if (!v->poll.open || v->poll.signalled)
 		return;
 	v->poll.signalled = true;

@@ -6,6 +6,7 @@
  *   request    submission and completion callbacks
  *   turn       xbd_run: the loop iteration
  *   poll       xbd_fd
+ *   group      several handles on one loop, for xbd bench
  *   state      limits, health and error text
  */
 #ifndef XBD_LIB_PRIVATE_H
@@ -20,6 +21,7 @@
 
 #define LIB_REQUESTS   1024u
 #define LIB_LENGTH_MAX (32u << 20)
+#define LIB_TIMERS     16u
 
 struct request {
 	struct blk_request req;
@@ -39,11 +41,22 @@ struct lib_poll {
 	uint64_t timer_ns; /* when `timer` expires */
 };
 
+struct lib_group {
+	struct loop loop;
+	struct loop_tasks tasks;
+	struct hub hub;
+	struct loop_timer timer;
+	int completed; /* requests, in this lib_group_run */
+	int err;
+};
+
 struct xbd_volume {
 	char why[VOLUME_WHY_MAX];
 	struct xbd_conf conf;
 	bool has_conf; /* the file was read */
 	bool is_scratch;
+	struct lib_group *group; /* NULL = it has its own loop */
+	struct loop_task task;
 	xbd_log_fn *log;
 	void *log_arg;
 	xbd_resize_fn *resized;
@@ -77,6 +90,9 @@ static inline bool lib_is_inherited(const struct xbd_volume *v)
 /* 0 if the volume is open and belongs to the calling thread; else as lib_fail. */
 int lib_check_caller(struct xbd_volume *v);
 
+/* turn.c: the steps of a handle in a group */
+void lib_run_task(struct loop_task *t);
+
 /* request.c */
 int lib_requests_init(struct xbd_volume *v);
 /* Runs the callbacks that are due, and returns their number. */
@@ -89,7 +105,7 @@ void lib_poll_pause(struct xbd_volume *v);
 /* ... and from now on it is readable at this time, or when something comes. 0 or an error of the
  * loop. */
 int lib_poll_resume(struct xbd_volume *v, uint64_t deadline_ns);
-/* Makes it readable now. */
+/* Makes it readable now; in a group, wakes the task. */
 void lib_poll_signal(struct xbd_volume *v);
 void lib_poll_close(struct xbd_volume *v);
 

@@ -78,5 +78,4 @@ bool lib_shard_status(const struct xbd_volume *v, uint32_t index, struct co_shar
 void lib_set_scratch(struct xbd_volume *v)
 {
 	v->is_scratch = true;
-	v->conf.export.receive = NET_UDP;
 }

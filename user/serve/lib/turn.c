@@ -12,17 +12,12 @@ static bool has_work(const struct xbd_volume *v)
 	return volume_has_work(&v->vol) || !list_is_empty(&v->completed);
 }
 
-/* Returns how many requests have ended, or an error of the loop. */
-static int run_turn(struct xbd_volume *v, bool may_sleep)
+/* Returns how many requests have ended, or an error. */
+static inline __attribute__((always_inline)) int run_steps(struct xbd_volume *v)
 {
-	uint64_t deadline, size = v->channel.size;
+	uint64_t size = v->channel.size;
 	int n, err;
 
-	/* Receive: messages of nodes go to the coordinator. */
-	err = loop_receive(&v->loop, may_sleep && !has_work(v));
-	if (err)
-		return lib_fail(v, err, "event loop: %s", xbd_strerror(err));
-	volume_receive(&v->vol);
 	/* Step: what the nodes have answered ends requests, and gives buffers to those that wait.
 	 */
 	volume_step(&v->vol);
@@ -37,6 +32,40 @@ static int run_turn(struct xbd_volume *v, bool may_sleep)
 	n = lib_requests_complete(v);
 	if (n || v->channel.size != size || v->vol.has_input)
 		volume_step(&v->vol);
+	return n;
+}
+
+void lib_run_task(struct loop_task *t)
+{
+	struct xbd_volume *v = container_of(t, struct xbd_volume, task);
+	int n;
+
+	v->running = true;
+	n = run_steps(v);
+	v->running = false;
+	if (n < 0) {
+		v->group->err = n;
+		return;
+	}
+	v->group->completed += n;
+	loop_task_wake_at(t, volume_send(&v->vol));
+	if (has_work(v))
+		loop_task_wake(t);
+}
+
+/* As run_steps. */
+static int run_turn(struct xbd_volume *v, bool may_sleep)
+{
+	/* Receive: messages of nodes go to the coordinator. */
+	int n = loop_receive(&v->loop, may_sleep && !has_work(v));
+	uint64_t deadline;
+
+	if (n)
+		return lib_fail(v, n, "event loop: %s", xbd_strerror(n));
+	volume_receive(&v->vol);
+	n = run_steps(v);
+	if (n < 0)
+		return n;
 	/* Send what all of these have for the nodes. */
 	deadline = volume_send(&v->vol);
 	if (deadline == UINT64_MAX)

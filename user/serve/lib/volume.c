@@ -9,7 +9,6 @@
 #include "serve/lib/private.h"
 
 #define RING_ENTRIES 256u
-#define TIMERS	     16u
 #define POOL_BYTES   (64u << 20) /* taken only as far as it is used */
 
 struct xbd_volume *xbd_new(void)
@@ -131,26 +130,40 @@ static void handle_timer(struct loop_timer *t)
 
 static int start_loop(struct xbd_volume *v)
 {
-	int err = loop_init(&v->loop, RING_ENTRIES, TIMERS);
+	int err = loop_init(&v->loop, RING_ENTRIES, LIB_TIMERS);
 	const char *why = err ? loop_why(err) : NULL;
 
 	if (err)
 		return lib_fail(v, err, "cannot set up io_uring: %s", why ?: xbd_strerror(err));
-	v->has_loop = true;
 	v->loop.spin.max_ns = v->conf.spin_us * 1000;
 	v->wake_timer.fn = v->timeout_timer.fn = handle_timer;
 	return 0;
+}
+
+/* In a group it waits for no replica: that would need the turns of all its volumes. */
+static void stop_volume(struct xbd_volume *v)
+{
+	if (!v->group) {
+		volume_stop(&v->vol, VOLUME_STOP_MS);
+		return;
+	}
+	volume_begin_stop(&v->vol, 0);
+	if (volume_is_open(&v->vol))
+		volume_continue_stop(&v->vol, false);
 }
 
 /* All that xbd_open has made, in whole or in part. */
 static void close_volume(struct xbd_volume *v)
 {
 	if (v->has_loop) {
-		volume_stop(&v->vol, VOLUME_STOP_MS);
+		stop_volume(v);
 		if (v->used)
 			lib_requests_fail(v, -XBD_ECLOSED);
 		volume_close(&v->vol);
-		loop_free(&v->loop);
+		if (v->group)
+			loop_task_cancel(&v->task);
+		else
+			loop_free(&v->loop);
 	}
 	lib_poll_close(v);
 	free(v->requests);
@@ -165,22 +178,33 @@ static void close_volume(struct xbd_volume *v)
 
 static int start_volume(struct xbd_volume *v, const char *name)
 {
+	struct loop *loop = &v->loop;
 	bool defer = false;
 	int err = load_plan(v, name, &v->plan, &defer);
 
 	if (err)
 		return err;
-	err = start_loop(v);
+	err = v->group ? 0 : start_loop(v);
 	if (err)
 		return err;
+	v->has_loop = true;
 	v->config = volume_plan_config(&v->plan, &v->conf);
+	if (v->group) {
+		v->config.hub = &v->group->hub;
+		v->config.task = &v->task;
+		loop = &v->group->loop;
+		loop_update_clock(loop);
+		loop_task_wake(&v->task);
+	}
 	v->config.read_only = v->read_only |= v->plan.snapshot != NULL;
 	v->config.program = program_invocation_short_name;
 	v->config.admin_optional = true;
 	v->config.no_admin = v->is_scratch;
 	v->config.waits = defer;
 	v->config.buffer_bytes = POOL_BYTES;
-	err = volume_open(&v->vol, &v->loop, &v->config, &client_callbacks, v);
+	err = volume_open(&v->vol, loop, &v->config, &client_callbacks, v);
+	if (!err && v->group)
+		err = volume_listen(&v->vol);
 	if (err)
 		return lib_fail(v, err, "%s", v->vol.why);
 	if (lib_requests_init(v))

@@ -52,6 +52,11 @@ def run(*command: str) -> str:
     return done.stdout
 
 
+def has_workers(build: str) -> bool:
+    """Whether its `xbd export` serves several volumes."""
+    return "--worker" in run(os.path.join(build, "user/cmd/xbd"), "export", "--help")
+
+
 class Target:
     """What fio can put a load on: the words of its command line that name a volume."""
 

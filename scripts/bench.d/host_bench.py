@@ -6,19 +6,23 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
 
   --row LIST        patterns such as 'down/*,*/vhost/*', which select from the standard rows (default: all). A full
                     name, LAYOUT/FRONT-END/WORKLOAD, may be any combination of these:
-                      one     three servers, one volume, loop devices without a write cache
-                      cache   ... with a write cache
-                      down    ... with the daemon of node 3 killed
-                      pair    two servers and a witness
-                      many    16 volumes, which share the depth; each has at least one request in flight
+                      many      16 volumes in one worker; three servers, loop devices without a write cache
+                      1g        ... on links of 1 Gbit/s, whatever --links is
+                      neighbor  two volumes in one worker; the other has random 4 KiB writes at depth 256. Only nbd
+                      one       one volume
+                      cache     ... with a write cache
+                      down      ... with the daemon of node 3 killed
+                      pair      ... on two servers and a witness
                       nbd, vhost
-                      write-4k-qd1, read-4k-qd1, write-4k-qd32, read-4k-qd32      random
-                      write-128k-qd8, read-128k-qd8, write-1m-qd1, read-1m-qd1    sequential
-                      write-4k-light      50 writes a second on each volume, at random times
+                      write-4k-qd1, read-4k-qd1, write-4k-qd4, write-4k-qd32, read-4k-qd32        random
+                      write-128k-qd1, write-128k-qd8, read-128k-qd8, write-1m-qd1, read-1m-qd1    sequential
+                      write-4k-light      200 writes a second, at random times
+                    Depths and rates are those of each volume
   --list            print the selected rows, and measure nothing
   --rounds N        runs of each row (default: 3)
   --seconds S       duration of each run (default: 2, with --offloads 0.1)
-  --against COMMIT  also measure that commit, or an optimized build directory, in paired rounds (may be repeated)
+  --against COMMIT  also measure that commit, or an optimized build directory, in paired rounds (may be repeated).
+                    If its `xbd export` serves only one volume, each volume has its own
   --peer ceph       also measure Ceph RBD, in the NBD rows except pair and light. It has three OSDs on the same hosts,
                     links and disks, and fio uses librbd. Needs the packages ceph-mon, ceph-osd and ceph-common
   --offloads        compare the default with ACK aggregation off and with fan-out off. The exit status is 1 if it is
@@ -28,8 +32,11 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
   --prefer-xdp      nodes use XDP, as on a physical NIC
   --json            print JSON instead of a table
 
-Each volume has an `xbd export` on the host of node 1. fio is the NBD client; a built-in client serves vhost-user, the
-light load and --offloads. Figures are medians of the rounds, with the spread of rate and p99. Per request, a row has:
+`xbd export` runs on the host of node 1. fio is the NBD client; a built-in client serves vhost-user, the light load and
+--offloads. The rows of 16 volumes have the same load on one raw device as their limit, without replicas or links. The
+row `neighbor` is also measured with an export per volume; its costs include those of the other volume's writes.
+
+Figures are medians of the rounds, with the spread of rate and p99. Per request, a row has:
 the CPU time of the machine, including the client and its start; the sleeps of all threads of the exports, and of one
 node; packets and bytes that the switch delivers, so without loopback traffic; the writes and flushes of one disk.
 Ratios are those of this tree to the other system, round by round.
@@ -51,28 +58,33 @@ import host_ceph
 import host_offloads
 from bench_lab import BUILD, TREE, Lab, Options, Row, Summary, machine_text, run, summary
 from compare_bench import build_commit, paired_ratios
-from host_lab import Layout, Servers, Xbd, start_lab
+from host_lab import Layout, RawDevice, Servers, Xbd, start_lab
 from host_load import Load
 from links_bench import PROFILES
 
-LAYOUTS = {"one": Layout(), "cache": Layout(write_cache="on"), "down": Layout(has_dead_node=True),
-           "pair": Layout(is_pair=True), "many": Layout(volumes=16)}
+LAYOUTS = {"many": Layout(volumes=16), "1g": Layout(volumes=16, links="1g"),
+           "neighbor": Layout(volumes=2, neighbor=Load("randwrite", 4, 256)),
+           "one": Layout(), "cache": Layout(write_cache="on"), "down": Layout(has_dead_node=True), "pair": Layout(is_pair=True)}
 FRONT_ENDS = ("nbd", "vhost")
 WORKLOADS = {
     "write-4k-qd1": Load("randwrite", 4, 1), "read-4k-qd1": Load("randread", 4, 1),
+    "write-4k-qd4": Load("randwrite", 4, 4), "write-128k-qd1": Load("write", 128, 1),
     "write-4k-qd32": Load("randwrite", 4, 32), "read-4k-qd32": Load("randread", 4, 32),
     "write-128k-qd8": Load("write", 128, 8), "read-128k-qd8": Load("read", 128, 8),
     "write-1m-qd1": Load("write", 1024, 1), "read-1m-qd1": Load("read", 1024, 1),
-    "write-4k-light": Load("randwrite", 4, 1, rate=50),
+    "write-4k-light": Load("randwrite", 4, 1, rate=200),
 }
 ROWS = [f"{prefix}/{workload}" for prefix, workloads in {
+    "many/nbd": "write-4k-qd1 read-4k-qd1 write-4k-qd4 write-4k-light",
+    "many/vhost": "write-4k-qd1 read-4k-qd1 write-4k-qd4 write-4k-light",
+    "1g/nbd": "write-128k-qd1",
+    "1g/vhost": "write-128k-qd1",
+    "neighbor/nbd": "read-4k-qd1",
     "one/nbd": "write-4k-qd1 write-4k-qd32 read-4k-qd32 write-128k-qd8 read-128k-qd8",
     "one/vhost": "write-4k-qd1 write-4k-qd32 read-4k-qd32",
     "cache/nbd": "write-4k-qd1 write-4k-qd32",
     "down/nbd": "write-4k-qd1 write-4k-qd32",
     "pair/nbd": "write-4k-qd1 write-4k-qd32",
-    "many/nbd": "write-4k-qd32 read-4k-qd32 write-4k-light",
-    "many/vhost": "write-4k-qd32",
 }.items() for workload in workloads.split()]
 # By label: the setting, and the key in the export's status that it turns off.
 SWITCHED_OFF = {"no ACK aggregation": ('fold = "off";', "fold"), "no fan-out": ("fan_out = false;", "fan_out")}
@@ -84,7 +96,8 @@ OURS = "this tree"
 
 def select_rows(patterns: str) -> dict[str, list[str]]:
     """By layout. Empty if a pattern selects nothing."""
-    every = [f"{a}/{b}/{c}" for a in LAYOUTS for b in FRONT_ENDS for c in WORKLOADS]
+    every = [f"{a}/{b}/{c}" for a in LAYOUTS for b in FRONT_ENDS for c in WORKLOADS
+             if not LAYOUTS[a].neighbor or (b == "nbd" and not WORKLOADS[c].rate)]
     chosen: dict[str, list[str]] = {}
     for pattern in patterns.split(","):
         rows = [pattern] if pattern in every else fnmatch.filter(ROWS, pattern)
@@ -97,9 +110,8 @@ def select_rows(patterns: str) -> dict[str, list[str]]:
 
 
 def parse_row(row: str) -> tuple[str, Load]:
-    layout, front_end, workload = row.split("/")
-    load = WORKLOADS[workload]
-    return front_end, load._replace(depth=max(1, load.depth // LAYOUTS[layout].volumes))
+    _, front_end, workload = row.split("/")
+    return front_end, WORKLOADS[workload]
 
 
 def find_build(name: str) -> str:
@@ -112,12 +124,14 @@ def find_build(name: str) -> str:
     return os.path.abspath(name)
 
 
-def lab_options(options: argparse.Namespace) -> list[str]:
-    return PROFILES[options.links].options.split() + ["--prefer-xdp"] * options.prefer_xdp
+def choose_links(options: argparse.Namespace, layout: Layout) -> tuple[int, list[str]]:
+    """The MTU, and the other options of the lab."""
+    profile = PROFILES[layout.links or options.links]
+    return profile.mtu, profile.options.split() + ["--prefer-xdp"] * options.prefer_xdp
 
 
 def start_xbd(options: argparse.Namespace, layout: Layout, label: str, build: str = BUILD, settings: str = "") -> Xbd:
-    return Xbd(start_lab(label, layout, PROFILES[options.links].mtu, lab_options(options), build, settings), layout)
+    return Xbd(start_lab(label, layout, *choose_links(options, layout), build, settings), layout)
 
 
 def print_result(result: dict[str, Any]) -> None:
@@ -126,24 +140,31 @@ def print_result(result: dict[str, Any]) -> None:
 
     figures: dict[str, Summary] = result["figures"]
     for label, row in figures.items():
-        print(f"{result['row'] if label == OURS else '  ' + label[-23:]:25}{with_spread(row['iops']):>23}"
-              f"{row['p50_us']['median']:8.0f}{with_spread(row['p99_us']):>24}"
+        print(f"{result['row'] if label == OURS else '  ' + label[-24:]:26}{with_spread(row['iops']):>25}"
+              f"{row['mb_s']['median']:7.0f}{row['p50_us']['median']:8.0f}{with_spread(row['p99_us']):>24}"
               + "".join(f"{row[key]['median']:8.{digits}f}" if key in row else f"{'-':>8}" for key, _, _, digits in COSTS))
+        if "neighbor_iops" in row:
+            print(f"{'    the other volume':26}{with_spread(row['neighbor_iops']):>25}")
         if ratios := result["ratios"].get(label):
-            print(f"{'    ratio':25}{with_spread(ratios['iops'], 2):>23}{ratios['p50_us']['median']:8.2f}"
+            print(f"{'    ratio':26}{with_spread(ratios['iops'], 2):>25}{ratios['p50_us']['median']:15.2f}"
                   f"{with_spread(ratios['p99_us'], 2):>24}{ratios['machine_us_op']['median']:8.2f}")
 
 
 def measure_layout(options: argparse.Namespace, layout: Layout, rows: list[str], builds: dict[str, str]) -> list[dict[str, Any]]:
     systems: list[Servers] = [start_xbd(options, layout, label, build) for label, build in builds.items()]
+    if layout.neighbor:
+        systems.append(start_xbd(options, layout._replace(is_apart=True), "an export per volume"))
+    elif layout.volumes > 1:
+        systems.append(RawDevice(layout, systems[0].backing))
     if options.peer and not layout.is_pair and any(host_ceph.has_row(*parse_row(row)) for row in rows):
-        systems.append(host_ceph.Ceph(layout, PROFILES[options.links].mtu, lab_options(options), systems[0].backing))
+        systems.append(host_ceph.Ceph(layout, *choose_links(options, layout), systems[0].backing))
     runs: dict[str, dict[str, list[Row]]] = {row: {s.label: [] for s in systems} for row in rows}
     for n in range(options.rounds):
         for row in rows:
             for system in systems[n % len(systems):] + systems[:n % len(systems)]:
-                if figures := system.measure(*parse_row(row), options.seconds):
-                    runs[row][system.label].append(figures)
+                front_end, load = parse_row(row)
+                if figures := system.measure(front_end, load, options.seconds):
+                    runs[row][system.label].append(figures | {"mb_s": figures["iops"] * load.kib * 1024 / 1e6})
     return [{"row": row, "figures": {label: summary(r) for label, r in of.items() if r},
              "ratios": {label: paired_ratios(of[OURS], r) for label, r in of.items() if r and label != OURS}}
             for row, of in runs.items()]
@@ -153,8 +174,8 @@ def measure(options: argparse.Namespace) -> list[dict[str, Any]]:
     builds = {OURS: BUILD} | {name: find_build(name) for name in options.against}
     if not options.json:
         print(f"medians (least..most) of {options.rounds} rounds; CPU and the columns after it are per request")
-        print(f"{'':80}" + "".join(f"{top:>8}" for _, top, _, _ in COSTS))
-        print(f"{'':25}{'per second':>23}{'p50 us':>8}{'p99 us':>24}" + "".join(f"{unit:>8}" for _, _, unit, _ in COSTS))
+        print(f"{'':90}" + "".join(f"{top:>8}" for _, top, _, _ in COSTS))
+        print(f"{'':26}{'per second':>25}{'MB/s':>7}{'p50 us':>8}{'p99 us':>24}" + "".join(f"{unit:>8}" for _, _, unit, _ in COSTS))
     results = []
     for name, rows in options.rows.items():
         for result in measure_layout(options, LAYOUTS[name], rows, builds):
@@ -188,14 +209,14 @@ def compare_offloads(options: argparse.Namespace) -> list[dict[str, Any]]:
     shares = {name: len(rows) + 2 for name, rows in options.rows.items()}  # starting the labs takes as long as two rows
     results = []
     if not options.json:
-        print((f"{'speed of the default by':25}" + "".join(f"  {label + ', rounds':44}" for label in SWITCHED_OFF)).rstrip())
+        print((f"{'speed of the default by':26}" + "".join(f"  {label + ', rounds':44}" for label in SWITCHED_OFF)).rstrip())
     for name, rows in options.rows.items():
         now, left = time.monotonic(), sum(shares.values())
         for row, found in compare_layout(options, LAYOUTS[name], rows, now + (end - now) * shares.pop(name) / left).items():
             results.append({"row": row, "fails": any(e.fails() for e in found.values()),
                             "ratios": {label: e._asdict() | {"verdict": e.verdict()} for label, e in found.items()}})
             if not options.json:
-                print((f"{row:25}" + "".join(f"  {e.ratio:.3f} ({e.low:.3f}..{e.high:.3f}) {e.rounds:4}  {e.verdict():17}"
+                print((f"{row:26}" + "".join(f"  {e.ratio:.3f} ({e.low:.3f}..{e.high:.3f}) {e.rounds:4}  {e.verdict():17}"
                                              for e in found.values())).rstrip())
         Lab.all_down()
     return results
@@ -214,6 +235,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         p.add_argument(flag, action="store_true")
     options = p.read(arguments)
     options.rows = select_rows(options.row)
+    if options.offloads:  # its client has one load for all volumes
+        options.rows.pop("neighbor", None)
     if not options.rows:
         p.error(f"a pattern in {options.row} selects no row; --list prints the standard rows")
     if any(value is not None and not 0 < value < 1e6 for value in (options.rounds, options.seconds, options.minutes)):

@@ -67,7 +67,7 @@ class Ceph(Servers):
         self.ceph("osd", "pool", "create", "rbd", "32")
         for volume in self.volumes:
             self.tool("rbd", "create", "--size", f"{self.volume_mb}M", "--image-feature", "layering", volume)
-        self.run_fio(Load("write", 128, max(1, 8 // layout.volumes)), None)
+        self.fill()
         if layout.has_dead_node:
             self.children.pop("osd3").kill()
             del self.nodes["3"], self.devices["3"]

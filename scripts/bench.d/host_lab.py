@@ -6,6 +6,7 @@ import glob
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -13,7 +14,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench_lab import AREA_MB, WHOLE_LATENCY, Lab, Row, machine_busy_us, run
+from bench_lab import AREA_MB, BUILD, WHOLE_LATENCY, Lab, Row, has_workers, machine_busy_us, run
 from host_load import Client, Load, NbdClient, VhostClient, run_load
 
 WARM_UP = 0.03  # seconds; an idle volume first renews its lease
@@ -24,6 +25,9 @@ class Layout(NamedTuple):
     write_cache: str = "off"
     is_pair: bool = False
     has_dead_node: bool = False
+    links: str = ""  # a profile that replaces that of --links
+    neighbor: Load | None = None  # of the last volume, which is not the one measured
+    is_apart: bool = False  # each volume has an export of its own
 
 
 class Servers(abc.ABC):
@@ -65,18 +69,31 @@ class Servers(abc.ABC):
                 sys.exit(f"bench: timeout while waiting for {what}")
             time.sleep(0.05)
 
+    def fio_job(self, volume: str, load: Load) -> list[str]:
+        return [f"--name={volume}", *self.fio_words(volume), f"--rw={load.rw}", f"--bs={load.kib}k", f"--iodepth={load.depth}",
+                *([f"--rate_iops={load.rate}", "--rate_process=poisson"] if load.rate else [])]
+
     def run_fio(self, load: Load, seconds: float | None) -> Row:
         """Without seconds, one pass over each volume."""
+        neighbor = self.layout.neighbor if seconds else None
+        jobs = [self.fio_job(volume, load) for volume in self.volumes]
+        if neighbor:
+            jobs[-1] = [*self.fio_job(self.volumes[-1], neighbor), "--new_group"]
         text = run(*self.on("1"), "env", *self.environment, "timeout", str(120 + (seconds or 0)),
-                   "fio", "--output-format=json", "--thread",
-                   "--group_reporting", WHOLE_LATENCY, "--norandommap", f"--rw={load.rw}", f"--bs={load.kib}k",
-                   f"--iodepth={load.depth}", f"--size={self.volume_mb}M",
-                   *(["--time_based", f"--runtime={seconds * 1000:.0f}ms"] if seconds else []),
-                   *(word for volume in self.volumes for word in (f"--name={volume}", *self.fio_words(volume))))
-        result = json.JSONDecoder().raw_decode(text, text.index("{"))[0]["jobs"][0]["write" if "write" in load.rw else "read"]
+                   "fio", "--output-format=json", "--thread", "--group_reporting", WHOLE_LATENCY, "--norandommap",
+                   f"--size={self.volume_mb}M", *(["--time_based", f"--runtime={seconds * 1000:.0f}ms"] if seconds else []),
+                   *(word for job in jobs for word in job))
+        groups = json.JSONDecoder().raw_decode(text, text.index("{"))[0]["jobs"]
+        result = groups[0]["write" if "write" in load.rw else "read"]
         percentiles = result["lat_ns"]["percentile"]
-        return {"requests": result["total_ios"], "iops": result["iops"], "p50_us": percentiles["50.000000"] / 1000,
-                "p99_us": percentiles["99.000000"] / 1000}
+        row = {"requests": result["total_ios"], "iops": result["iops"], "p50_us": percentiles["50.000000"] / 1000,
+               "p99_us": percentiles["99.000000"] / 1000}
+        if neighbor:
+            row["neighbor_iops"] = groups[1]["read"]["iops"] + groups[1]["write"]["iops"]
+        return row
+
+    def fill(self) -> None:
+        self.run_fio(Load("write", 128, max(1, 8 // self.layout.volumes)), None)
 
     def counters(self) -> Row:
         """A replica's figures are the mean of those that run."""
@@ -126,8 +143,26 @@ def start_lab(label: str, layout: Layout, mtu: int, options: list[str], build: s
                         *["--witness"] * layout.is_pair, *options])
 
 
+class RawDevice(Servers):
+    """The disk of node 1 without a daemon. Each volume is a part of it."""
+
+    def __init__(self, layout: Layout, backing: str) -> None:
+        super().__init__(start_lab("raw device", layout, 1500, ["--backing", backing], BUILD), layout)
+        for daemon in "export", *self.nodes:
+            self.lab.run("kill", daemon)
+        self.nodes, self.devices = {}, {"1": self.devices["1"]}
+        self.fill()
+
+    def fio_words(self, volume: str) -> list[str]:
+        return ["--ioengine=io_uring", "--direct=1", f"--filename={self.devices['1']}",
+                f"--offset={self.volumes.index(volume) * self.volume_mb}M"]
+
+    def measure(self, front_end: str, load: Load, seconds: float) -> Row:
+        return self.count(lambda: self.run_fio(load, seconds))
+
+
 class Xbd(Servers):
-    """Filled volumes, each with its `xbd export`."""
+    """Filled volumes in one worker, or each with its own `xbd export`."""
 
     def __init__(self, lab: Lab, layout: Layout) -> None:
         super().__init__(lab, layout)
@@ -135,7 +170,7 @@ class Xbd(Servers):
         self.exports = [lab.pids["export"]]
         if layout.volumes > 1:
             self.split_volume()
-        self.run_fio(Load("write", 128, max(1, 8 // layout.volumes)), None)
+        self.fill()
         if layout.has_dead_node:
             lab.run("kill", "3")
             del self.nodes["3"], self.devices["3"]
@@ -144,15 +179,20 @@ class Xbd(Servers):
     def split_volume(self) -> None:
         config = next(c for c in (f"{self.state}/packaged.conf", f"{self.state}/xbd.conf") if os.path.exists(c))
         xbd = [os.path.join(self.lab.build(), "user/cmd/xbd"), "--config", config]
-        self.lab.run("kill", "export")
-        self.exports = []
+        os.kill(self.lab.pids["export"], signal.SIGTERM)
+        self.wait_for("the end of the export", lambda: re.search(": stopped$", self.log("export"), re.MULTILINE))
+        run(*self.on("1"), *xbd, "volume", "delete", "vol0")  # it has reserved the space
         self.volumes = [f"guest{n}" for n in range(self.layout.volumes)]
         for volume in self.volumes:
-            sockets = self.sockets[volume] = {kind: f"{self.state}/{volume}.{kind}" for kind in ("nbd", "vhost")}
+            self.sockets[volume] = {kind: f"{self.state}/{volume}.{kind}" for kind in ("nbd", "vhost")}
             run(*self.on("1"), *xbd, "volume", "create", volume, "--size", f"{self.volume_mb}M", "--replicas", "3")
-            self.exports.append(self.spawn("1", volume, *xbd, "export", volume, "--unix", sockets["nbd"],
-                                           "--vhost-user", sockets["vhost"]))
-        self.wait_for("the exports", lambda: all(re.search("^ready", self.log(v), re.MULTILINE) for v in self.volumes))
+        if self.layout.is_apart or not has_workers(self.lab.build()):
+            exports = {v: [v, "--unix", self.sockets[v]["nbd"], "--vhost-user", self.sockets[v]["vhost"]] for v in self.volumes}
+        else:
+            exports = {"worker": [*self.volumes, "--unix", f"{self.state}/", "--vhost-user", f"{self.state}/"]}
+        self.exports = [self.spawn("1", name, *xbd, "export", *words) for name, words in exports.items()]
+        self.wait_for("the exports", lambda: len(self.volumes) == sum(
+            len(re.findall("^ready", self.log(name), re.MULTILINE)) for name in exports))
 
     def status(self) -> dict[str, Any]:
         status: dict[str, Any] = json.loads(self.lab.run("xbd", "export", "status", self.volumes[0], "--json"))

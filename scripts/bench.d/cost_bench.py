@@ -4,8 +4,10 @@
 Usage: scripts/bench cost [OPTIONS]      (needs root and BPF)
 
   --against COMMIT    also count that commit, which is built for it and must have libxbd (may be repeated)
+  --idle N            count `xbd export` with an NBD client instead of libxbd: beside N idle volumes in the same
+                      worker, and alone. A COMMIT is counted alone. Also prints what an idle volume costs
   --profile N         list the N functions with the most instructions, and all that make system calls;
-                      with --against, the N that differ most from the first COMMIT
+                      with --against, the N that differ most from the first COMMIT; with --idle, from the export alone
   --transport LIST    xdp, udp (default: both)
   --workload LIST     names of workloads to run (default: all); compare only runs with the same list
   --mtu M             MTU of the links (default: 1500)
@@ -24,8 +26,10 @@ import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
+import time
 from collections import defaultdict
 from pathlib import Path
 from typing import Any
@@ -42,9 +46,11 @@ WORKLOADS = {  # kind, bytes, depth, requests
     "read-128k-qd8": ("r", 131072, 8, 256),
 }
 NODES = ("1", "2", "3")
+HOSTS = {"client": "export"}  # of programs that have none of their own
 ROLES = ("host", "node")
-LOAD = "tests/bench/cost_load"
-THIS = "this tree"
+LOAD, CLIENT = "tests/bench/cost_load", "tests/bench/cost_client"
+IDLE_S = 20  # as in cost_client.c
+THIS, ALONE = "this tree", "alone"
 TIMEOUT_S = 300
 COUNTED_CALLS = {"waits": ("wait_in_step", "io_uring_submit_and_wait_timeout"), "clock_reads": ("clock_gettime",)}
 # callgrind counts system calls even while collection is off. Split by caller, those of lockstep.c have no instructions.
@@ -53,6 +59,7 @@ CALLGRIND = ["valgrind", "--tool=callgrind", "--quiet", "--vgdb=no", "--collect-
              *(f"--separate-callers1={name}" for name in ("read", "write", "io_uring_get_events", "syscall"))]
 # valgrind would count each byte of `rep movsb` as an instruction.
 TUNABLES = "glibc.cpu.x86_rep_movsb_threshold=0x10000000:glibc.cpu.x86_rep_stosb_threshold=0x10000000"
+IDLE_KEYS = ("instructions", "resident_kib", "threads")
 
 Cost = dict[str, Any]  # of one role per request: the totals, and under "functions" a Row for each
 
@@ -90,7 +97,7 @@ def run_in_step(lab: Lab, state: Path, commands: dict[str, list[str]]) -> None:
         for n, (host, command) in enumerate(commands.items()):
             fds = pipes[n][0], pipes[(n + 1) % len(pipes)][1]
             processes[host] = stack.enter_context(subprocess.Popen(
-                ["nsenter", f"--net=/run/netns/xbdlab-{lab.name}-{host}", "env", f"GLIBC_TUNABLES={TUNABLES}",
+                ["nsenter", f"--net=/run/netns/xbdlab-{lab.name}-{HOSTS.get(host, host)}", "env", f"GLIBC_TUNABLES={TUNABLES}",
                  f"LD_LIBRARY_PATH={library_dir(lab.build())}", f"LD_PRELOAD={BUILD}/tests/bench/liblockstep.so",
                  f"XBD_LOCKSTEP={fds[0]} {fds[1]} {len(pipes)}", *CALLGRIND, f"--callgrind-out-file={state}/cost-{host}",
                  *command],
@@ -103,29 +110,74 @@ def run_in_step(lab: Lab, state: Path, commands: dict[str, list[str]]) -> None:
         except subprocess.TimeoutExpired:
             sys.exit(f"bench: {lab.label} hangs: does it sleep in a call that tests/bench/lockstep.c does not replace?")
     for host in failed:
-        sys.exit(f"bench: {lab.label} failed on host {host}:\n{lab.run('log', host)[-2000:]}")
+        sys.exit(f"bench: {lab.label} failed on host {host}:\n{(state / 'log' / host).read_text()[-2000:]}")
+
+
+def read_footprint(lab: Lab, command: list[str], sockets: list[Path]) -> Row:
+    """Of an export without callgrind, with a connection to each volume."""
+    def connect(path: Path) -> socket.socket:
+        client = stack.enter_context(socket.socket(socket.AF_UNIX))
+        while client.connect_ex(str(path)):
+            if export.poll() is not None or time.monotonic() > end:
+                sys.exit(f"bench: {path.name} is not served:\n{lab.run('log', 'export')[-2000:]}")
+            time.sleep(0.05)
+        client.settimeout(TIMEOUT_S)
+        return client
+
+    end = time.monotonic() + TIMEOUT_S
+    with contextlib.ExitStack() as stack:
+        log = stack.enter_context(Path("/run/xbd-lab", lab.name, "log/export").open("w"))
+        export = stack.enter_context(subprocess.Popen(["nsenter", f"--net=/run/netns/xbdlab-{lab.name}-export", *command],
+                                                      stdout=log, stderr=log))
+        stack.callback(export.terminate)
+        for path in sockets:
+            client = connect(path)
+            client.recv(18, socket.MSG_WAITALL)
+            client.sendall(b"\0\0\0\3IHAVEOPT\0\0\0\1\0\0\0\0")
+        time.sleep(5)  # a volume is idle after 3 s
+        status = dict(line.split()[:2] for line in Path(f"/proc/{export.pid}/status").read_text().splitlines() if line.split()[1:])
+    return {"resident_kib": int(status["VmRSS:"]), "threads": int(status["Threads:"])}
+
+
+def prepare_export(lab: Lab, state: Path, idle: int) -> tuple[list[str], Row]:
+    """The command of an export of vol0 and of idle volumes, and its footprint."""
+    xbd = [f"{lab.build()}/user/cmd/xbd", "--config", f"{state}/xbd.conf"]
+    volumes = ["vol0", *(f"idle{n + 1}" for n in range(idle))]
+    for volume in volumes[1:]:
+        run("nsenter", f"--net=/run/netns/xbdlab-{lab.name}-export", *xbd, "volume", "create", volume, "--size", "1G", "--thin")
+    command = [*xbd, "export", *volumes]
+    return command, read_footprint(lab, command, [state / f"run/{volume}.nbd" for volume in volumes])
 
 
 def measure(label: str, tree: str, transport: str, options: argparse.Namespace) -> dict[str, dict[str, Cost]]:
-    """By workload and role."""
+    """By workload and role. With --idle, the workload "idle" has the host's footprint, and its cost per second."""
+    def dump(host: str, interval: int) -> Path:
+        return state / f"cost-{host}.{2 * interval}-01"  # at its second mark, of the first thread
+
     print(f"bench: counting {label} on {transport}", file=sys.stderr)
     lab = Lab("cost", label, transport, options.mtu, backing="/dev/shm", tree=tree, size_mb=128,
               export_set=f'transport = "{transport}"; {options.export_set}')
     state = Path("/run/xbd-lab", lab.name)
     commands = {node: Path(f"/proc/{lab.pids[node]}/cmdline").read_text().split("\0")[:-1] for node in NODES}
-    commands["export"] = [f"{BUILD}/{LOAD}", f"{state}/xbd.conf", transport,
-                          *(",".join(map(str, WORKLOADS[w])) for w in options.workload)]
-    for host in reversed(commands):
-        lab.run("kill", host)
-    for node in NODES:  # on the virtual clock, XDP would report the daemon as hung to the first MTU probe
-        lab.run("xbd", node, "detach")
+    workloads = [",".join(map(str, WORKLOADS[w])) for w in options.workload]
+    idle, footprint = (options.idle or 0) * (label == THIS), None
+    lab.run("kill", "export")
+    if options.idle is None:
+        commands["export"] = [f"{BUILD}/{LOAD}", f"{state}/xbd.conf", transport, *workloads]
+    else:
+        commands["export"], footprint = prepare_export(lab, state, idle)
+        commands["client"] = [f"{BUILD}/{CLIENT}", f"{state}/run", str(idle), *workloads]
+    for node in NODES:
+        lab.run("kill", node)
+        lab.run("xbd", node, "detach")  # on the virtual clock, XDP would report the daemon as hung to the first MTU probe
     run_in_step(lab, state, commands)
     costs = {}
     for n, workload in enumerate(options.workload, 1):
         kind, _, _, requests = WORKLOADS[workload]
-        *nodes, export = (state / f"cost-{host}.{2 * n}-01" for host in commands)  # the second mark, the first thread
-        costs[workload] = {"host": read_cost([export], requests),
-                           "node": read_cost(nodes, requests * (len(NODES) if kind == "w" else 1))}
+        costs[workload] = {"host": read_cost([dump("export", n)], requests),
+                           "node": read_cost([dump(node, n) for node in NODES], requests * (len(NODES) if kind == "w" else 1))}
+    if footprint:
+        costs["idle"] = {"host": read_cost([dump("export", len(workloads) + 1)], IDLE_S) | footprint}
     Lab.all_down()
     return costs
 
@@ -167,6 +219,7 @@ def print_profile(result: dict[str, Any], role: str) -> None:
 def parse(arguments: list[str]) -> argparse.Namespace:
     p = Options(__doc__)
     p.add_argument("--against", action="append", default=[])
+    p.add_argument("--idle", type=int)
     p.add_argument("--profile", type=int, default=0)
     p.add_argument("--transport", default="xdp,udp")
     p.add_argument("--workload", default=",".join(WORKLOADS))
@@ -175,6 +228,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     options = p.read(arguments)
     if options.profile < 0:
         p.error("--profile must not be negative")
+    if not 0 <= (options.idle or 0) <= 500:
+        p.error("--idle must be 0..500")
     options.transport = choose_names("transport", options.transport, ("xdp", "udp"))
     options.workload = choose_names("workload", options.workload, WORKLOADS)
     return options
@@ -185,25 +240,32 @@ def main(arguments: list[str]) -> None:
     if not shutil.which("valgrind"):
         sys.exit("bench: valgrind is not installed: run scripts/deps")
     if "XBD_BUILD" not in os.environ:
-        run(f"{TREE}/scripts/build", "user/cmd/xbd", "user/cmd/xbdd", LOAD)
-    trees = {THIS: TREE} | {commit: build_commit(commit) for commit in options.against}
+        run(f"{TREE}/scripts/build", "user/cmd/xbd", "user/cmd/xbdd", LOAD, CLIENT)
+    trees = {THIS: TREE} | ({ALONE: TREE} if options.idle else {}) | {commit: build_commit(commit) for commit in options.against}
     for commit in options.against:
         if not os.path.exists(library_dir(f"{trees[commit]}/build") + "/libxbd.so.0"):
             sys.exit(f"bench: {commit} has no libxbd")
     results: list[dict[str, Any]] = []
+    idle: dict[str, Row] = {}
     for transport in options.transport:
         measured = {label: measure(label, tree, transport, options) for label, tree in trees.items()}
+        if options.idle:
+            beside, alone = (measured[label]["idle"]["host"] for label in (THIS, ALONE))
+            idle[transport] = {key: (beside[key] - alone[key]) / options.idle for key in IDLE_KEYS}
         for workload in options.workload:
             costs = {label: measured[label][workload] for label in trees}
             for role in ROLES:
                 keep_top_functions([cost[role] for cost in costs.values()], options.profile)
-            ratios = {commit: {role: {k: costs[THIS][role][k] / costs[commit][role][k] for k in ("instructions", "syscalls")}
-                               for role in ROLES} for commit in options.against}
+            ratios = {label: {role: {k: costs[THIS][role][k] / costs[label][role][k] for k in ("instructions", "syscalls")}
+                              for role in ROLES} for label in trees if label != THIS}
             results.append({"transport": transport, "workload": workload, "costs": costs, "ratios": ratios})
     if options.json:
-        print(json.dumps({"mtu": options.mtu, "results": results}, indent=1))
+        print(json.dumps({"mtu": options.mtu, "results": results} | ({"idle_volume": idle} if idle else {}), indent=1))
         return
     print_table(results)
+    for transport, row in idle.items():
+        print(f"{transport}: each of {options.idle} idle volumes takes {row['resident_kib']:.0f} KiB, {row['threads']:.2f} threads, "
+              f"and {row['instructions']:,.0f} instructions a second")
     for result in results if options.profile else []:
         for role in ROLES:
             print_profile(result, role)

@@ -5,20 +5,11 @@
  */
 #include <err.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "cost_workload.h"
 #include "lockstep.h"
 #include "xbd/xbd.h"
-
-#define AREA  (32u << 20)
-#define BLOCK 4096u
-#define LARGE (128u << 10)
-
-struct workload {
-	char kind;
-	unsigned bytes, depth, requests;
-};
 
 /* Each offset has its own buffer, so requests in flight share none. */
 static _Alignas(BLOCK) char data[AREA];
@@ -33,18 +24,6 @@ static void complete(void *arg, int result)
 static void print_log(void *arg, enum xbd_log_level level, const char *text)
 {
 	warnx("%s", text);
-}
-
-/*
- * Large requests are sequential. Single blocks are scattered by generators of full period; if reads
- * had the order of the writes, they would be sequential on disk.
- */
-static unsigned next_offset(const struct workload *w)
-{
-	static unsigned n;
-
-	n = n * (w->bytes > BLOCK ? 1 : w->kind == 'w' ? 1664525 : 22695477) + 1;
-	return n % (AREA / w->bytes) * w->bytes;
 }
 
 static void run(struct xbd_volume *v, const struct workload *w, unsigned requests)
@@ -87,8 +66,7 @@ int main(int argc, char **argv)
 		errx(1, "%s", xbd_why(v));
 	run(v, &w, AREA / LARGE);
 	for (int i = 3; i < argc; i++) {
-		if (sscanf(argv[i], "%c,%u,%u,%u", &w.kind, &w.bytes, &w.depth, &w.requests) != 4)
-			errx(2, "not a workload: %s", argv[i]);
+		w = parse_workload(argv[i]);
 		run(v, &w, w.requests / 4); /* windows and estimates adapt */
 		lockstep_mark();
 		run(v, &w, w.requests);

@@ -15,3 +15,4 @@ lockstep = shared_library('lockstep', 'lockstep.c', 'lockstep_bpf.c', include_di
     dependencies: [dep_uring, dep_bpf], build_by_default: has_valgrind)
 executable('cost_load', 'cost_load.c', include_directories: inc, link_with: [lockstep, libxbd],
     build_by_default: has_valgrind)
+executable('cost_client', 'cost_client.c', include_directories: inc, link_with: lockstep, build_by_default: has_valgrind)

@@ -5,9 +5,10 @@
 
 faulty_disks='' write_cache=''
 
-# A node's disk holds the volume, its tables and journal, and some air.
+# A node's disk holds the volumes, its tables and journal, and some air.
 store_bytes() {
-	printf '%s' $(((size + size * 3 / 10 + (256 << 20)) / 4096 * 4096))
+	local bytes=$((size + (${volumes:-1} - 1) * (16 << 20)))
+	printf '%s' $(((bytes + bytes * 3 / 10 + (256 << 20)) / 4096 * 4096))
 }
 
 takes_direct_io() {

@@ -70,20 +70,21 @@ proc_spawn() {
 	printf '%s %s\n' $! "$started" >"$state/pid/$host"
 }
 
-# Start a daemon and wait for its line `ready ...`, at most 20 seconds.
+# Start a daemon and wait for its line `ready ...`, or for $ready_lines of them, at most 20 seconds.
 proc_start() {
-	local host=$1 news=$'\n' more end=$((SECONDS + 20))
+	local host=$1 news=$'\n' more end=$((SECONDS + 20)) ready=$'\n'ready rest=''
 	! proc_lives "$host" || return 0
 	: >>"$state/log/$host"
 	{
 		mapfile -u 8 # skip what earlier runs wrote
 		proc_spawn "$@"
-		until [[ $news = *$'\n'ready* ]]; do
+		until ((${#news} - ${#rest} >= ${#ready} * ${ready_lines:-1})); do
 			proc_lives "$host" || proc_failed "$host" "ended during start" || return 1
 			[ $SECONDS -le $end ] || proc_failed "$host" "not ready after 20 seconds" || return 1
 			sleep 0.03
 			IFS= read -rd '' -u 8 more || true
 			news+=$more
+			rest=${news//"$ready"/}
 		done
 	} 8<"$state/log/$host"
 }

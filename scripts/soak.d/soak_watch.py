@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""Run the parts of scripts/soak and check the status of their labs throughout: SEED PROGRAM SECONDS [PROGRAM SECONDS]
+"""Run the parts of scripts/soak and check the status of their labs throughout.
+
+Arguments: SEED PROGRAM SECONDS [PROGRAM SECONDS] -- LAB-OPTION...
 
 The watcher sends no I/O itself, because a client at a standby would request a takeover.
 """
@@ -31,23 +33,24 @@ def read(path: Path) -> str:
 
 
 class Watcher:
-    def __init__(self, state: Path, progress: Path) -> None:
-        self.state, self.progress = state, progress
+    def __init__(self, state: Path, group: int) -> None:
+        self.state, self.group = state, group
         self.faulty_at: dict[str, float] = {}
         self.limit_errors: dict[str, int] = {}
-        self.connected_at: dict[str, float] = {}
-        self.writes, self.written_at = "", time.monotonic()
+        self.connected_at: dict[str, dict[str, float]] = {}  # by host and volume
+        self.writes: dict[str, tuple[str, float]] = {}  # by volume: the counter, and since when
+        self.loads: dict[str, Path] = {}
         self.samples = 0
 
     def status(self, host: str, option: str) -> str:
         return output("timeout", "10", str(LAB), "--name", self.state.name, "xbd", host, "status", option)
 
-    def waited(self) -> float:
+    def waited(self, volume: str) -> float:
         """A lower bound. The checker sends a burst only after all replies, so one late request stops its counter."""
-        writes = read(self.progress)
-        if writes != self.writes or not writes:
-            self.writes, self.written_at = writes, time.monotonic()
-        return time.monotonic() - self.written_at
+        writes = read(self.loads[volume]) if volume in self.loads else ""
+        if not writes or writes != self.writes.get(volume, ("", 0))[0]:
+            self.writes[volume] = writes, time.monotonic()
+        return time.monotonic() - self.writes[volume][1]
 
     def note_disk_faults(self) -> None:
         """A disk fault is a delay from `lab disk`, or a file size limit on the daemon."""
@@ -75,39 +78,41 @@ class Watcher:
             node = finding.get("node", finding["name"])
             if finding["code"] in DISK_CODES and began - self.faulty_at.get(node, float("-inf")) > BLAME_MAX:
                 return f"the disk of {node} has had no fault for {BLAME_MAX} s, but {host} reports {json.dumps(finding)}"
+        self.loads = find_loads(self.group)
         # Without a connection, the request waits in QEMU's reconnect backoff or at another host.
-        if not any(export.get("clients") for export in status["exports"]):
-            self.connected_at.pop(host, None)
-            return None
-        connected = time.monotonic() - self.connected_at.setdefault(host, time.monotonic())
-        if min(self.waited(), connected) > WAIT_MAX and self.status(host, "--health").startswith("healthy"):
+        since = self.connected_at[host] = {
+            export["name"]: self.connected_at.get(host, {}).get(export["name"], time.monotonic())
+            for export in status["exports"] if export.get("clients")}
+        late = [volume for volume, at in since.items() if min(self.waited(volume), time.monotonic() - at) > WAIT_MAX]
+        if late and self.status(host, "--health").startswith("healthy"):
             time.sleep(0.5)  # the status may turn healthy just before the reply arrives
-            if self.waited() > WAIT_MAX:
-                return f"a request has waited for {self.waited():.1f} s, but the status on {host} is healthy"
+            self.loads = find_loads(self.group)
+            for volume in late:
+                if (waited := self.waited(volume)) > WAIT_MAX:
+                    return f"a request of {volume} has waited for {waited:.1f} s, but the status on {host} is healthy"
         return None
 
 
-def find_progress(group: int) -> Path | None:
-    """The write counter of the part's load, while the load runs."""
-    match = re.search(r"checker\.py [1-9]\d* \d+ (\S+)", output("pgrep", "-a", "-g", str(group)))
-    return Path(match[1] + ".writes") if match else None
+def find_loads(group: int) -> dict[str, Path]:
+    """By volume, the write counters of the part's loads that run. That of vol0 has the usual name."""
+    files = map(Path, re.findall(r"checker\.py [1-9]\d* \d+ (\S+)", output("pgrep", "-a", "-g", str(group))))
+    return {file.name.replace("state", "vol0"): file.with_suffix(".writes") for file in files}
 
 
-def run(program: str, seconds: str, seed: str) -> int:
+def run(program: str, seconds: str, seed: str, options: tuple[str, ...]) -> int:
     tag = f"soak{os.getpid()}x"
     watcher = None
     # The part has its own process group, and removes its lab when it gets a signal.
-    with subprocess.Popen([program, seconds, seed, "--beside"],
+    with subprocess.Popen([program, seconds, seed, *options],
                           env=os.environ | {"XBD_TEST_TAG": tag, "CHECKER_RATE": "500"}) as part:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda *_: part.send_signal(signal.SIGINT))
         while part.poll() is None:
             time.sleep(1)
-            progress = find_progress(part.pid)
             state = next(Path("/run/xbd-lab").glob(tag + "*"), None)
-            if not progress or not state:
+            if not state or not find_loads(part.pid):
                 continue
-            watcher = watcher or Watcher(state, progress)
+            watcher = watcher or Watcher(state, part.pid)
             for host in state.glob("pid/export*"):
                 if violation := watcher.check(host.name):
                     print(f"soak: FAIL (seed {seed}): {violation}", flush=True)
@@ -118,10 +123,11 @@ def run(program: str, seconds: str, seed: str) -> int:
     return part.returncode
 
 
-def main(seed: str, *parts: str) -> int:
+def main(seed: str, *words: str) -> int:
+    parts, options = words[:words.index("--")], words[words.index("--") + 1:]
     result = 0
     for program, seconds in zip(parts[::2], parts[1::2]):
-        result = run(program, seconds, seed)
+        result = run(program, seconds, seed, options)
         if result not in (0, SKIPPED):
             break
     return result

@@ -11,7 +11,8 @@ When a connection fails, the next socket is tried; how long it took from the las
 connection to the first of the next is kept, too. The knowledge is kept in STATE-FILE; with SECONDS 0
 all blocks are read and checked against it once. SIGTERM ends the load early, as SECONDS would.
 STATE-FILE.writes counts the acknowledged writes while the load runs. CHECKER_RATE limits the requests per
-second; they are then sent in bursts, so that several are still in flight together.
+second; they are then sent in bursts, so that several are still in flight together. CHECKER_VOLUME
+is the export name, by default vol0, and CHECKER_FIRST the first number.
 """
 import json
 import os
@@ -28,6 +29,7 @@ BLOCKS = 192  # few, so that each is often in doubt; in four clusters across the
 RUN_MAX = 8   # blocks per request
 DEPTH = int(os.environ.get("CHECKER_DEPTH", "16"))
 RATE = int(os.environ.get("CHECKER_RATE", "0"))
+VOLUME = os.environ.get("CHECKER_VOLUME", "vol0").encode()
 STALL_MAX = 40  # seconds without any answer that are too many
 
 
@@ -52,7 +54,7 @@ class Checker:
         self.state_file, self.sockets = state_file, sockets
         self.acked = [0] * BLOCKS
         self.unknown = [set() for _ in range(BLOCKS)]
-        self.next_number = 1
+        self.next_number = int(os.environ.get("CHECKER_FIRST", "1"))
         if os.path.exists(state_file):
             with open(state_file, encoding="ascii") as f:
                 saved = json.load(f)
@@ -110,7 +112,7 @@ class Checker:
             path = self.sockets[self.socket_index % len(self.sockets)]
             try:
                 # It caches nothing, so it may return to a host after it has written through another.
-                self.client = Client(path, timeout=STALL_MAX, connect=connect_as_new_process)
+                self.client = Client(path, VOLUME, timeout=STALL_MAX, connect=connect_as_new_process)
                 self.counts["connections"] += 1
                 return
             except OSError:

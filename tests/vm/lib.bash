@@ -107,6 +107,33 @@ bridge_hosts() {
 	wait_until 20 answers_ping "$host" || fail "no network"
 }
 
+# Hosts on a bridge in `sw`, to which `ex` has a bond of link0 and link1: bond_hosts HOST...
+bond_hosts() {
+	local host link
+	modprobe -a bonding sch_ingress cls_bpf
+	add_host ex
+	add_host sw
+	ip -n sw link add switch type bridge
+	for link in 0 1; do
+		ip -n ex link add "link$link" type veth peer name "link$link" netns sw
+	done
+	for host in ex sw; do
+		ip -n "$host" link add bond type bond mode balance-xor xmit_hash_policy layer3+4 miimon 100
+		ip -n "$host" link set link0 master bond
+		ip -n "$host" link set link1 master bond
+	done
+	ip -n sw link set bond master switch up
+	ip -n sw link set switch up
+	give_address ex bond
+	for host; do
+		add_host "$host"
+		ip -n sw link add "port-$host" type veth peer name card0 netns "$host"
+		ip -n sw link set "port-$host" master switch up
+		give_address "$host" card0
+		wait_until 20 answers_ping "$host" || fail "no network"
+	done
+}
+
 # ---- daemons -----------------------------------------------------------------------------------
 
 # Only paths and a key, for benchmarks that also run older releases.

@@ -33,6 +33,7 @@ vm_tests = [
     ['full', 'heads_forward_by_af_xdp', '6.1', 'virtio', []],
     ['full', 'a_bond_member_that_drops_is_avoided', '6.12', 'none', []],
     ['matrix', 'a_bond_member_that_drops_is_avoided', '6.1', 'none', []],
+    ['full', 'a_worker_uses_both_links_of_a_bond', '6.12', 'none', []],
     ['full', 'a_bond_ends_as_it_began', '6.12', 'slow-backup', []],
     ['full', 'a_driver_is_asked_for_xdp_once', '6.1', 'igb', []],
     ['full', 'a_disk_is_divided_among_stores', '6.12', 'virtio', []],

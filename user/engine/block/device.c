@@ -314,5 +314,6 @@ uint64_t blk_deadline(const struct blk *b)
 {
 	if (blk_has_work(b))
 		return 0;
-	return min_u64(min_u64(b->retry_at, b->trim_at), blk_limit_deadline(b));
+	return min_u64(min_u64(b->retry_at, b->trim_at),
+		       min_u64(b->turns.resume_at, blk_limit_deadline(b)));
 }

@@ -10,6 +10,8 @@
 struct blk_group {
 	const void *last; /* the block layer that has last issued a part; may have been freed */
 	uint64_t shared_until;
+	const void *shallow; /* likewise, with a shallow queue */
+	unsigned pauses;     /* that others still make for it */
 };
 
 struct blk_config {
@@ -44,6 +46,8 @@ struct blk_turns {
 	struct list yielded;	 /* channels; one is woken in each iteration */
 	/* It was woken, and gets a part even if other channels have used up the credit. */
 	const struct blk_channel *favored;
+	uint64_t paused_ns; /* since when it has no credit */
+	uint64_t resume_at; /* 0 = the next iteration decides; UINT64_MAX = it does not pause */
 };
 
 struct blk {

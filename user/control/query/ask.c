@@ -50,7 +50,7 @@ static const struct wire_call *find_call(const struct wire_call *calls, unsigned
  * Every node replies to KEYS if it is signed with the public key. Those that do get it again with
  * our keys: they may know them, and have been busy.
  */
-static void explain_timeouts(struct ask_batch *b, unsigned timeout_ms)
+static void explain_timeouts(struct ask_batch *b, unsigned timeout_ms, const int *stop_fd)
 {
 	unsigned n = 0, running = 0;
 	struct xbd_keyring none;
@@ -62,13 +62,13 @@ static void explain_timeouts(struct ask_batch *b, unsigned timeout_ms)
 	if (!n)
 		return;
 	codec_keyring_public(&none);
-	wire_call_run(&none, b->probe, n, timeout_ms, NULL);
+	wire_call_run(&none, b->probe, n, timeout_ms, NULL, stop_fd);
 	for (struct wire_call *p = b->probe; p < b->probe + n; p++) {
 		p->why = ask_describe_keys(&b->keys, p->status == XBD_S_OK);
 		if (!p->err)
 			b->probe[running++] = *p;
 	}
-	wire_call_run(&b->keys, b->probe, running, timeout_ms, NULL);
+	wire_call_run(&b->keys, b->probe, running, timeout_ms, NULL, stop_fd);
 	for (const struct wire_call *p = b->probe; p < b->probe + running; p++)
 		for (struct wire_call *c = b->call; c < b->call + b->n; c++) {
 			if (c->err != -ETIMEDOUT || !is_sent_to(c, &p->addr))
@@ -150,8 +150,8 @@ static void send_batch(struct ask *a)
 	struct ask_batch *b = a->batch;
 	unsigned again = 0;
 
-	wire_call_run(&b->keys, b->call, b->n, a->timeout_ms, a->cl->meta);
-	explain_timeouts(b, (unsigned)min_u64(a->timeout_ms / 2, COMPARE_MS));
+	wire_call_run(&b->keys, b->call, b->n, a->timeout_ms, a->cl->meta, a->cl->stop_fd);
+	explain_timeouts(b, (unsigned)min_u64(a->timeout_ms / 2, COMPARE_MS), a->cl->stop_fd);
 	for (unsigned i = 0; i < b->n; i++)
 		note_outcome(a, &b->call[i]);
 	for (unsigned i = 0; i < b->n; i++)

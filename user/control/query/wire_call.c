@@ -288,8 +288,13 @@ static unsigned await_answers(struct wire_call *calls, unsigned n, const struct 
 	return left;
 }
 
+static bool is_stopped(const int *stop_fd)
+{
+	return stop_fd && poll(&(struct pollfd){*stop_fd, POLLIN, 0}, 1, 0) > 0;
+}
+
 void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,
-		   unsigned timeout_ms, struct meta *locks)
+		   unsigned timeout_ms, struct meta *locks, const int *stop_fd)
 {
 	struct keys k = {.ring = kr, .sealer = sealer_new()};
 	int64_t end_ms = clock_now_ms() + timeout_ms, next_ms;
@@ -303,7 +308,7 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 		if (!k.sealer)
 			calls[i].err = -ENOMEM;
 	}
-	while (n && clock_now_ms() < end_ms) {
+	while (n && clock_now_ms() < end_ms && !is_stopped(stop_fd)) {
 		if (locks)
 			(void)meta_renew_locks(locks);
 		for (unsigned i = 0; i < n; i++)

@@ -60,10 +60,11 @@ struct wire_call {
 /*
  * Do all of them; n <= WIRE_CALLS_MAX. The outcome of each is in its err. Only answers signed with
  * the key of the question count. The locks held in `locks`, which may be NULL, do not expire.
+ * Once stop_fd, which may be NULL, is readable, the calls time out within half a second.
  */
 struct meta;
 void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,
-		   unsigned timeout_ms, struct meta *locks);
+		   unsigned timeout_ms, struct meta *locks, const int *stop_fd);
 /*
  * What went wrong with a call, to follow "NAME (ADDR) ": "does not answer: ...". If err is 0, the
  * text of the answer's status.

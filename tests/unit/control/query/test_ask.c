@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -134,6 +135,25 @@ static void an_unresponsive_node_gets_only_the_first_batch(void **state)
 	close(fd);
 }
 
+static void a_stopped_query_waits_for_no_node(void **state)
+{
+	struct wire_call call = {.send.type = XBD_T_INFO};
+	int fd = socket(AF_INET, SOCK_DGRAM, 0), stop_fd = eventfd(1, 0);
+	static struct xbd_conf conf;
+	struct cluster cl = {.conf = &conf, .stop_fd = &stop_fd};
+	socklen_t len;
+
+	assert_int_equal(text_addr("127.0.0.1:0", 0, &call.addr, &len, NULL, 0), 0);
+	assert_int_equal(bind(fd, (struct sockaddr *)&call.addr, len), 0);
+	assert_int_equal(getsockname(fd, (struct sockaddr *)&call.addr, &len), 0);
+	snprintf(conf.key_file, sizeof(conf.key_file), "%s", path);
+	ask_run(&cl, &call, 1, WIRE_TIMEOUT_MS);
+	assert_int_equal(call.err, -ETIMEDOUT);
+	assert_int_equal(call.sends, 0);
+	close(stop_fd);
+	close(fd);
+}
+
 static int make_keys(void **state)
 {
 	int fd = mkstemp(path);
@@ -152,6 +172,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_unresponsive_node_gets_only_the_first_batch),
+		cmocka_unit_test(a_stopped_query_waits_for_no_node),
 		cmocka_unit_test(a_silent_node_with_our_keys_is_late),
 		cmocka_unit_test(a_silent_node_with_other_keys_is_told_from_it),
 	};

@@ -50,7 +50,7 @@ MOCK(int, channel_connect, struct channel *c, const char *from, const char *to, 
 }
 
 MOCK(void, wire_call_run, const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,
-     unsigned timeout_ms, struct meta *locks)
+     unsigned timeout_ms, struct meta *locks, const int *stop_fd)
 {
 	for (unsigned i = 0; i < n; i++)
 		calls[i].err = mock.has_node ? 0 : -ECONNREFUSED;

@@ -12,7 +12,8 @@ void loop_tasks_run(struct loop_tasks *s)
 	struct list_node end = {0}, *first;
 
 	list_append(&s->ready, &end);
-	while ((first = s->ready.ends.next) != &end) {
+	for (unsigned left = LOOP_TASKS_PER_RUN; (first = s->ready.ends.next) != &end && left;
+	     left--) {
 		struct loop_task *t = container_of(first, struct loop_task, link);
 
 		list_remove(first);

@@ -9,6 +9,12 @@
 #include "base/list.h"
 #include "sys/io/loop.h"
 
+/*
+ * A turn receives a limited number of packets. If more tasks could retransmit in it, an overloaded
+ * loop would cause replies faster than it reads them, and never recover.
+ */
+#define LOOP_TASKS_PER_RUN 32u
+
 struct loop_tasks {
 	struct loop *loop;
 	struct list ready;
@@ -23,7 +29,7 @@ struct loop_task {
 };
 
 void loop_tasks_init(struct loop_tasks *s, struct loop *l);
-/* Runs each ready task once, in the order of their waking. One that is woken meanwhile waits. */
+/* Runs the first ready tasks once, in the order of their waking. One woken meanwhile waits. */
 void loop_tasks_run(struct loop_tasks *s);
 
 /* The turn must not sleep. */

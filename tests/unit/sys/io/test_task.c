@@ -78,6 +78,26 @@ static void a_task_with_more_work_waits_for_the_next_turn(void **state)
 	assert_string_equal(run_turn(false), "a");
 }
 
+static void stay_ready(struct loop_task *t)
+{
+	loop_task_wake(t);
+}
+
+static void a_turn_runs_a_bounded_number_and_the_rest_come_first(void **state)
+{
+	struct loop_task busy[LOOP_TASKS_PER_RUN];
+
+	for (unsigned i = 0; i < LOOP_TASKS_PER_RUN; i++) {
+		loop_task_init(&busy[i], &tasks, stay_ready);
+		loop_task_wake(&busy[i]);
+	}
+	loop_task_wake(&user[0].task);
+	assert_string_equal(run_turn(false), "");
+	assert_string_equal(run_turn(false), "a");
+	for (unsigned i = 0; i < LOOP_TASKS_PER_RUN; i++)
+		loop_task_cancel(&busy[i]);
+}
+
 static void a_task_can_cancel_the_next_one(void **state)
 {
 	user[0].cancels = &user[1].task;
@@ -106,6 +126,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(woken_tasks_run_once_in_their_order, start, stop),
 		cmocka_unit_test_setup_teardown(a_task_with_more_work_waits_for_the_next_turn,
 						start, stop),
+		cmocka_unit_test_setup_teardown(
+			a_turn_runs_a_bounded_number_and_the_rest_come_first, start, stop),
 		cmocka_unit_test_setup_teardown(a_task_can_cancel_the_next_one, start, stop),
 		cmocka_unit_test_setup_teardown(a_deadline_wakes_only_its_task, start, stop),
 	};

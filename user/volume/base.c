@@ -24,6 +24,7 @@ static int open_base(void *ctx, const struct xbd_book_base *base)
 		.calls = &vol->hub->calls,
 		.task = vol->task,
 		.net = vol->net,
+		.lane = vol->member.lane->shared,
 		.base = base,
 		.timeout_ms = vol->has_queue ? vol->cfg->conf->export.no_quorum_ms : 0,
 		.log = log_reader,

@@ -25,7 +25,6 @@
 void hub_init(struct hub *h, struct loop *loop, const struct xbd_conf *conf, bool is_for_many)
 {
 	*h = (struct hub){.loop = loop, .conf = conf, .is_for_many = is_for_many};
-	list_init(&h->senders);
 	loop_calls_init(&h->calls, loop);
 }
 
@@ -43,6 +42,7 @@ static void close_lane(struct hub_lane *l)
 {
 	XBD_ASSERT(!l->nvolumes);
 	net_close(l->net);
+	co_lane_free(l->shared);
 	free(l->by_shard);
 	*l = (struct hub_lane){0};
 }
@@ -93,10 +93,12 @@ static int open_lane(struct hub_lane *l, struct hub *h, enum hub_lane_kind kind,
 	int err;
 
 	*l = (struct hub_lane){.hub = h,
+			       .shared = co_lane_new(NET_PEERS_MAX),
 			       .by_shard = calloc(XBD_SHARDS_MAX, sizeof(struct volume *))};
 	list_init(&l->volumes);
 	list_init(&l->readers);
-	err = l->by_shard ? xbd_random(&l->view_serial, sizeof(l->view_serial)) : -ENOMEM;
+	err = l->shared && l->by_shard ? xbd_random(&l->view_serial, sizeof(l->view_serial))
+				       : -ENOMEM;
 	if (!err) {
 		do /* a killed predecessor may still hold the port of export.listen */
 			err = net_open(&l->net, h->loop, cfg, ops, l, why);
@@ -287,8 +289,6 @@ void hub_leave(struct volume *vol)
 	for (uint32_t i = 0; i < vol->cfg->nshards; i++)
 		l->by_shard[vol->cfg->shards[i].id] = NULL;
 	list_remove(&m->link);
-	if (list_is_linked(&m->sender_link))
-		list_remove(&m->sender_link);
 	l->nvolumes--;
 	for (uint32_t i = 0; i < vol->addresses.n; i++) {
 		hub_release_peer(l, vol->addresses.node[i].current);
@@ -340,19 +340,14 @@ json_t *hub_load_keys(struct hub *h)
 uint64_t hub_flush(struct hub *h)
 {
 	uint64_t deadline = UINT64_MAX;
-	struct volume *vol;
 
 	FOR_LANES(l, h)
 	{
 		net_flush(l->net);
+		co_lane_note_flushed(l->shared);
 		deadline = min_u64(deadline, follow_keys(l));
 		if (!l->nvolumes && !h->is_for_many)
 			close_lane(l);
-	}
-	while ((vol = LIST_FIRST(struct volume, &h->senders, member.sender_link))) {
-		list_remove(&vol->member.sender_link);
-		if (vol->co)
-			co_note_flushed(vol->co);
 	}
 	return deadline;
 }

@@ -21,6 +21,7 @@
 
 struct lock_keeper;
 struct record_thread;
+struct co_lane;
 struct volume;
 
 enum hub_lane_kind {
@@ -35,6 +36,7 @@ struct hub_lane {
 	enum hub_lane_kind kind;
 	struct hub *hub;
 	struct net *net;
+	struct co_lane *shared; /* windows and the decision to relay */
 	struct list volumes;
 	struct list readers; /* those of them that read a view, the last one that did first */
 	unsigned nvolumes;
@@ -50,7 +52,6 @@ struct hub {
 	bool is_for_many;
 	unsigned nlanes; /* no higher one is open */
 	struct hub_lane lane[HUB_LANES];
-	struct list senders; /* volumes that have run since the last flush */
 	struct blk_group blocks;
 
 	/* The threads for the metadata. Each starts when it is first needed. */
@@ -62,7 +63,7 @@ struct hub {
 /* The part of a volume that is the hub's. */
 struct hub_member {
 	struct hub_lane *lane; /* NULL = it has not joined */
-	struct list_node link, reader_link, sender_link;
+	struct list_node link, reader_link;
 	uint64_t awaited_hosts; /* by node: it was sent something since its host last replied */
 };
 

@@ -25,6 +25,16 @@ static void set_addresses(struct volume *vol, uint32_t node, uint32_t peer,
 		net_peer_set_addresses(vol->net, peer, &all, &n->store);
 }
 
+static void set_peer(struct volume *vol, uint32_t node)
+{
+	uint32_t peer = vol->peer[node];
+
+	if (vol->co && peer == NODE_ADDRESS_NONE)
+		co_set_peer(vol->co, node, CO_NO_PEER, XBD_SLOT_NONE);
+	else if (vol->co)
+		co_set_peer(vol->co, node, peer, net_ackagg_add_sender(vol->net, peer));
+}
+
 int volume_add_node(struct volume *vol, const struct volume_node *n, const char **why)
 {
 	uint32_t peer;
@@ -47,16 +57,15 @@ int volume_add_node(struct volume *vol, const struct volume_node *n, const char 
 	XBD_ASSERT((uint32_t)at == vol->nnodes);
 	vol->node[at] = *n;
 	vol->peer[at] = vol->addresses.node[at].current;
-	vol->sender[at] = XBD_SLOT_NONE;
 	vol->nnodes++;
 	set_addresses(vol, (uint32_t)at, peer, n);
+	set_peer(vol, (uint32_t)at);
 	if (vol->peer[at] == NODE_ADDRESS_NONE) {
 		(void)node_address_report(&vol->addresses, (uint32_t)at, &n->store, peer,
 					  volume_now(vol));
 		return at;
 	}
 	vol->node_of_peer[peer] = (uint8_t)at;
-	vol->sender[at] = net_ackagg_add_sender(vol->net, peer);
 	return at;
 }
 
@@ -108,15 +117,14 @@ static void use_new_addresses(struct volume *vol)
 	for (uint32_t i = 0; i < vol->nnodes; i++) {
 		uint32_t peer = vol->peer[i] = vol->addresses.node[i].current;
 
-		vol->sender[i] = XBD_SLOT_NONE;
 		if (peer != NODE_ADDRESS_NONE) {
 			vol->node_of_peer[peer] = (uint8_t)i;
-			vol->sender[i] = net_ackagg_add_sender(vol->net, peer);
 			(void)net_peer_addr(vol->net, peer, &vol->node[i].addr);
 			vol->node[i].addr_len = vol->node[i].addr.ss_family == AF_INET6
 							? sizeof(struct sockaddr_in6)
 							: sizeof(struct sockaddr_in);
 		}
+		set_peer(vol, i);
 		if (peer == before[i])
 			continue;
 		log_address(vol, i);
@@ -201,6 +209,7 @@ void volume_set_addresses(struct volume *vol)
 		struct xbd_endpoint at = net_remote_address(vol->net, vol->peer[i]);
 		struct net_pmtu pmtu;
 
+		set_peer(vol, i);
 		co_set_node_address(vol->co, i, &at);
 		net_get_pmtu(vol->net, vol->peer[i], &pmtu);
 		if (pmtu.limit == NET_LIMIT_ALL_LOST) /* the lane knew that before this volume */

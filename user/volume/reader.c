@@ -12,6 +12,7 @@
 #include "base/queue.h"
 #include "base/time.h"
 #include "sys/config/nets.h"
+#include "engine/coordinator/lane.h"
 #include "sys/keys/keys.h"
 #include "volume/view_lookup.h"
 
@@ -64,6 +65,13 @@ static void want_look_up(void *ctx)
 	r->look_up_at = r->looked_up_at ? r->looked_up_at + NS_S : 0;
 }
 
+static void wake_task(void *ctx)
+{
+	const struct reader *r = ctx;
+
+	loop_task_wake(r->cfg.task);
+}
+
 static void use_nodes(struct reader *r, const struct view_plan *p)
 {
 	for (uint32_t i = 0; i < VIEW_NODES_MAX; i++) {
@@ -75,6 +83,10 @@ static void use_nodes(struct reader *r, const struct view_plan *p)
 		r->peer[i] = NO_PEER;
 		if (r->node[i][0] && !text_addr(p->node[i].addr, XBD_PORT, &addr, &len, NULL, 0))
 			r->peer[i] = net_peer_add(r->net, (struct sockaddr *)&addr, len);
+		view_set_window(r->view, i,
+				r->cfg.lane && r->peer[i] != NO_PEER
+					? co_lane_reads(r->cfg.lane, r->peer[i])
+					: NULL);
 		if (r->peer[i] == NO_PEER)
 			continue;
 		view_set_local(r->view, i, !net_remote_address(r->net, r->peer[i]).port);
@@ -88,12 +100,13 @@ static void use_nodes(struct reader *r, const struct view_plan *p)
 static int make_view(struct reader *r, const struct view_plan *p)
 {
 	const struct view_effects effects = {send_message, r->cfg.cipher ? decrypt_block : NULL,
-					     want_look_up};
+					     want_look_up, wake_task};
 	struct view_config cfg = p->config;
 	int err = xbd_random(&cfg.seed, sizeof(cfg.seed));
 
 	cfg.timeout_ms = r->cfg.timeout_ms;
 	cfg.serial = r->cfg.serial;
+	cfg.all_reads = r->cfg.lane ? co_lane_all_reads(r->cfg.lane) : NULL;
 	snprintf(r->label, sizeof(r->label), "%s@%s", p->v.name, p->record.snapshot.name);
 	r->view = err ? NULL : view_new(&cfg, &effects, r);
 	if (!r->view)

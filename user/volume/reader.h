@@ -12,6 +12,7 @@
 #include "sys/keys/cipher.h"
 #include "sys/net/net.h"
 
+struct co_lane;
 struct reader;
 
 /* Borrowed until reader_close, except for `plan` and `base`. */
@@ -19,10 +20,11 @@ struct reader_config {
 	const struct xbd_conf *conf;
 	struct loop *loop;
 	struct loop_calls *calls; /* NULL: its own, for which reader_close waits a second at most */
-	struct loop_task *task;	  /* is woken after a look-up; may be NULL */
+	struct loop_task *task;	  /* is woken by a look-up or a window; may be NULL */
 	/* Its owner passes messages to reader_receive, and flushes. NULL: a UDP socket of its own.
 	 */
 	struct net *net;
+	struct co_lane *lane; /* the windows that the users of `net` share; NULL = none */
 	/* One of these two, which is copied. Requests wait until the thread has looked up a base.
 	 */
 	const struct view_plan *plan;

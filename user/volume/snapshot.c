@@ -22,6 +22,7 @@ int volume_open_snapshot(struct volume *vol)
 		.calls = &vol->hub->calls,
 		.task = vol->task,
 		.net = vol->net,
+		.lane = vol->member.lane->shared,
 		.plan = vol->cfg->snapshot,
 		.cipher = vol->cipher,
 		.timeout_ms = conf->on_no_quorum == CONF_IO_ERROR ? conf->no_quorum_ms : 0,

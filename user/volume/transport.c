@@ -106,6 +106,11 @@ static void crypt_block(void *ctx, bool encrypt, uint64_t block, const uint8_t *
 		memcpy(out, in, XBD_BLOCK_SIZE);
 }
 
+static void wake_volume(void *ctx)
+{
+	volume_wake(ctx);
+}
+
 static uint64_t find_next_cut(void *ctx, uint32_t index, uint64_t after)
 {
 	const struct volume *vol = ctx;
@@ -123,7 +128,8 @@ const struct co_effects volume_co_ops = {.send = send_message,
 					 .cpu_time = read_cpu_time,
 					 .probe = probe_path,
 					 .note_loss = note_loss,
-					 .note_load = note_load};
+					 .note_load = note_load,
+					 .wake = wake_volume};
 
 void volume_take_message(struct volume *vol, const struct xbd_msg *m)
 {

@@ -70,7 +70,7 @@ int volume_make_coordinator(struct volume *vol)
 		.window_bytes = (uint32_t)conf->window,
 		.relay = (enum co_relay_mode)conf->relay,
 		.ackagg = net_ackagg_table(vol->net),
-		.senders = vol->sender,
+		.lane = vol->member.lane->shared,
 		.yields = a->maintenance,
 		.yields_at_first = a->yields_at_first,
 		.only_checks = a->only_checks,
@@ -420,8 +420,6 @@ uint64_t volume_send(struct volume *vol)
 		deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
 		deadline = min_u64(deadline, rename_admin(vol));
 		record_watch_set_rest(vol->records, co_is_resting(vol->co));
-		if (!list_is_linked(&vol->member.sender_link))
-			list_append(&vol->hub->senders, &vol->member.sender_link);
 	}
 	blk_end_turn(&vol->blk);
 	if (vol->hub == &vol->own_hub)

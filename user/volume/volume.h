@@ -207,7 +207,6 @@ struct volume {
 	struct volume_node said[CO_NODES_MAX]; /* the last report of each node */
 	uint32_t said_peer[CO_NODES_MAX];      /* ... and the handle that its address had then */
 	uint8_t node_of_peer[NET_PEERS_MAX];   /* node index by handle; UINT8_MAX = none */
-	uint8_t sender[CO_NODES_MAX];	       /* as in struct co_config */
 
 	struct co_closing closing;
 	struct request_queue queue; /* on_no_quorum = io-error only */

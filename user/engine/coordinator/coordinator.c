@@ -69,6 +69,7 @@ static void fail_requests(struct co *co)
 		co_op_unlink(op);
 		co_op_put(co, op);
 	}
+	co_lane_abandon(co);
 }
 
 static void fence_volume(struct co_shard *sh, uint32_t epoch)
@@ -433,7 +434,7 @@ uint64_t co_deadline(const struct co *co)
 	if (co->base.is_due)
 		return 0;
 	at = min_u64(co_read_deadline(co), find_rare_deadline(co));
-	at = min_u64(at, min_u64(co->write_queue.look_at, co->read_paths.look_at));
+	at = min_u64(at, min_u64(co->write_queue.user.look_at, co->read_paths.user.look_at));
 	at = min_u64(at, co_resync_start_deadline(co));
 	if (co->deferral.allowed && (retire_at = co_defer_find_retirement(co)))
 		return min_u64(at, retire_at);

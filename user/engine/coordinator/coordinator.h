@@ -47,6 +47,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "engine/coordinator/lane.h"
 #include "engine/coordinator/request.h"
 #include "engine/core/codec.h"
 #include "proto/ackagg.h"
@@ -131,6 +132,9 @@ struct co_effects {
 	void (*note_loss)(void *ctx, uint32_t node);
 	/* Every 100 ms while data moves to or from a node. May be NULL. */
 	void (*note_load)(void *ctx, uint32_t node, const struct path_load *load);
+	/* A shared window may have room: co_tick is due. Also comes during calls of the other users
+	 * of co_config.lane. May be NULL without one. */
+	void (*wake)(void *ctx);
 };
 
 struct co_shard_config {
@@ -187,8 +191,9 @@ struct co_config {
 	 * fills it, and with the coordinators of other volumes: XBD_ACKAGG_SLOTS slots, all closed
 	 * at first. NULL = every acknowledgement comes by co_receive. */
 	struct xbd_ackagg_op *ackagg;
-	/* Borrowed: the number in that table, by node index. NULL = it is the index. */
-	const uint8_t *senders;
+	/* Borrowed: what it shares with other volumes (lane.h). NULL = nothing; a node's number in
+	 * that table is then its index. */
+	struct co_lane *lane;
 };
 
 /* Counters: X(name, text) */
@@ -413,8 +418,6 @@ bool co_is_path_broken(const struct co *co, uint32_t from, uint32_t to);
 /* Deadlines that passed. Also calls the done functions of requests that ended in this or an earlier
  * co_submit: call it once after a batch of submits and messages. */
 void co_tick(struct co *co, uint64_t now_ns);
-/* All messages have been passed to the kernel. Optional; needs the effects backlog and probe. */
-void co_note_flushed(struct co *co);
 /* When co_tick must be called next; UINT64_MAX = not before an event; 0 = now. */
 uint64_t co_deadline(const struct co *co);
 

@@ -7,6 +7,7 @@
 #include "engine/coordinator/recovery/epoch.h"
 #include "engine/coordinator/recovery/members.h"
 #include "engine/coordinator/state/versions.h"
+#include "engine/coordinator/write/ackagg.h"
 
 /* One area for all that grows with the shard's size. Fresh memory is zero and takes no room until
  * something is written to it: so a shard that is not used costs next to nothing. */
@@ -211,17 +212,6 @@ static int create_reads(struct co *co)
 	return 0;
 }
 
-static void init_paths(struct co *co)
-{
-	for (unsigned i = 0; i < CO_NODES_MAX; i++) {
-		congestion_init(&co->path[i].writes, CONGESTION_FOREGROUND);
-		list_init(&co->path[i].backlog);
-	}
-	read_paths_init(&co->read_paths, co->rto_min_ns, &co->random);
-	list_init(&co->write_queue.ops);
-	co->write_queue.look_at = UINT64_MAX;
-}
-
 /* Only what is used takes memory. By default 16 MiB of resync data can pass this host at a time. */
 static int create_runs(struct co *co)
 {
@@ -247,15 +237,13 @@ static int create_tables(struct co *co)
 
 	for (co->ring_size = 64; co->ring_size < 4 * cfg->ops_max; co->ring_size *= 2)
 		;
-	init_paths(co);
 	list_init(&co->awake);
 	list_init(&co->turns.waiting);
 	co->shards_room = cfg->nshards + cfg->shards_spare;
 	co->shards = calloc(co->shards_room, sizeof(*co->shards));
 	co->index = calloc(XBD_SHARDS_MAX, sizeof(*co->index));
-	co->relay.path = calloc((size_t)CO_NODES_MAX * CO_NODES_MAX, sizeof(*co->relay.path));
 	co->fill = co->effects.next_cut ? calloc(1, sizeof(*co->fill)) : NULL;
-	if (!co->shards || !co->index || !co->relay.path || (co->effects.next_cut && !co->fill) ||
+	if (!co->shards || !co->index || (co->effects.next_cut && !co->fill) ||
 	    create_operations(co) || create_versions(co) || create_reads(co) || create_runs(co))
 		return -ENOMEM;
 	co->mem_bytes +=
@@ -313,7 +301,7 @@ struct co *co_new(const struct co_config *cfg, const struct co_effects *effects,
 	co->random = cfg->prng_seed;
 	co->renew_at = UINT64_MAX;
 	set_defaults(co);
-	if (create_tables(co)) {
+	if (co_lane_join(co) || create_tables(co)) {
 		co_free(co);
 		return NULL;
 	}
@@ -325,6 +313,9 @@ void co_free(struct co *co)
 {
 	if (!co)
 		return;
+	for (uint32_t i = 0; i < co->operations.touched; i++) /* other volumes use the table */
+		co_ackagg_close(&co->operations.all[i]);
+	co_lane_leave(co);
 	for (uint32_t i = 0; co->shards && i < co->cfg.nshards; i++) {
 		free(co->shards[i].area);
 		free(co->shards[i].tables);
@@ -333,7 +324,6 @@ void co_free(struct co *co)
 	free(co->base.copier);
 	free(co->shards);
 	free(co->index);
-	free(co->relay.path);
 	free(co->fill);
 	free(co->operations.all);
 	free(co->operations.table);

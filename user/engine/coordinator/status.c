@@ -70,8 +70,8 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 
 	if (r->node != XBD_SLOT_NONE && is_report_current(sh->co, r->node)) {
 		const struct disk_report *disk = &sh->co->node[r->node].disk;
-		const struct congestion *path = &sh->co->path[r->node].writes;
-		const struct congestion *reads = &sh->co->read_paths.node[r->node].window;
+		const struct congestion *path = co_writes_to(sh->co, r->node);
+		const struct congestion *reads = co_reads_from(sh->co, r->node);
 		uint64_t cut_at = max_u64(path->cut_at, reads->cut_at);
 
 		s.disk_hung = disk->hung;
@@ -79,7 +79,7 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 		s.disk_us = (disk->latency_ns + NS_US - 1) / NS_US;
 		s.path_us = (congestion_network_ns(path) + NS_US - 1) / NS_US;
 		s.queue_ns = max_u64(path->queue_ns, reads->queue_ns);
-		s.congested = cut_at && sh->co->now - cut_at < CONGESTED_NS;
+		s.congested = cut_at && sh->co->now < cut_at + CONGESTED_NS;
 	}
 	s.lacks_history = slot != XBD_SLOT_WITNESS && s.state > CO_REPLICA_UNKNOWN &&
 			  s.state != CO_REPLICA_LEFT && !(co_cuts_healthy_slots(sh) >> slot & 1);
@@ -195,7 +195,7 @@ bool co_is_idle(const struct co *co)
 		if (!is_shard_idle(&co->shards[i]))
 			return false;
 	for (unsigned i = 0; i < CO_NODES_MAX && !co->fenced; i++)
-		if (co->path[i].writes.in_flight || co->read_paths.node[i].window.in_flight)
+		if (co->path[i].writes.in_flight || co->read_paths.node[i].share.in_flight)
 			return false;
 	return !co->operations.used && co->reads.nscratch == SCRATCH_MAX &&
 	       list_is_empty(&co->operations.blocked) && list_is_empty(&co->reads.list) &&

@@ -67,15 +67,22 @@ void congestion_restart(struct congestion *c);
 uint32_t congestion_burst(const struct congestion *c);
 
 /*
- * When `bytes` may be sent; UINT64_MAX = not before an acknowledgment. `extra` bytes may be in
- * flight beyond the window: the part of a message that is acknowledged only with its last burst.
+ * Is there room for `bytes` beside `in_flight`? `extra` bytes may be in flight beyond the window:
+ * the part of a message that is acknowledged only with its last burst.
  */
-static inline uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes,
-					  uint32_t extra)
+static inline bool congestion_fits(const struct congestion *c, uint64_t in_flight, uint32_t bytes,
+				   uint32_t extra)
 {
 	if (c->cut_for_delay) /* the link does not idle, and a message more may take long on it */
 		extra = 0;
-	return c->in_flight && c->in_flight + bytes > c->window + extra ? UINT64_MAX : c->send_at;
+	return !in_flight || in_flight + bytes <= c->window + extra;
+}
+
+/* When they may be sent; UINT64_MAX = not before an acknowledgment. */
+static inline uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes,
+					  uint32_t extra)
+{
+	return congestion_fits(c, c->in_flight, bytes, extra) ? c->send_at : UINT64_MAX;
 }
 
 void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes);

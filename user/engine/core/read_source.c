@@ -17,7 +17,7 @@
 /* Until a disk has been measured, the network's round trip stands in. */
 static uint64_t latency_ns(const struct read_path *p)
 {
-	return max_u64(p->read_ns, congestion_network_ns(&p->window)) + 1;
+	return max_u64(p->read_ns, congestion_network_ns(window_congestion(&p->share))) + 1;
 }
 
 static uint64_t least_latency_ns(const struct read_sources *s, uint8_t slots)
@@ -148,7 +148,7 @@ void read_begin(const struct read_sources *s, struct read_attempt *a, uint8_t sl
 	a->path->nreads++;
 	a->in_bursts = false;
 	a->may_hedge = may_hedge && a->path->read_at;
-	if (congestion_loses_often(&a->path->window))
+	if (congestion_loses_often(window_congestion(&a->path->share)))
 		back_off(a, loss_timeout_ns(a) + 2 * latency_ns(a->path));
 	else
 		back_off(a, READ_FIRST_NS + 2 * a->rtt->rto_ns);
@@ -175,7 +175,7 @@ uint64_t read_rest_ns(struct read_attempt *a, uint64_t now, uint64_t sent_at)
 	a->tries = 0;
 	a->may_hedge = false;
 	a->backoff_ns =
-		congestion_loses_often(&a->path->window) ? loss_timeout_ns(a) : a->rtt->rto_ns;
+		congestion_loses_often(window_congestion(&a->path->share)) ? loss_timeout_ns(a) : a->rtt->rto_ns;
 	if (a->in_bursts)
 		a->backoff_ns +=
 			max_u64(rtt_read_ns(a->rtt, now), min_u64(now - sent_at, READ_MAX_NS));
@@ -187,8 +187,8 @@ static bool may_be_queued(const struct read_paths *all, const struct read_attemp
 			  uint64_t since)
 {
 	return a->asked &&
-	       ((a->path->answered <= a->asked_at && a->path->window.progress_at > since) ||
-		(all->answered <= a->asked_at && all->window.progress_at > since));
+	       ((a->path->answered <= a->asked_at && a->path->share.progress_at > since) ||
+		(all->answered <= a->asked_at && all->share.progress_at > since));
 }
 
 /* No reply has come: the node is at least that slow. */
@@ -210,7 +210,7 @@ static bool try_hedge(const struct read_sources *s, struct read_attempt *a, uint
 	note_late(a, now);
 	/* A hedge may hide a loss, so it counts as one for a node behind a link. */
 	if (!a->path->is_local)
-		congestion_lost(&a->path->window, now, blocks_bytes(a->asked), a->asked_at);
+		congestion_lost(window_congestion(&a->path->share), now, blocks_bytes(a->asked), a->asked_at);
 	return true;
 }
 

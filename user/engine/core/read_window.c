@@ -4,14 +4,39 @@
 
 #define PROBE_TRIES 2u
 
-void read_paths_init(struct read_paths *all, uint64_t rto_min_ns, uint64_t *random)
+void read_paths_init(struct read_paths *all, uint64_t rto_min_ns, uint64_t *random,
+		     void (*wake)(void *ctx), void *ctx)
 {
-	*all = (struct read_paths){.look_at = UINT64_MAX, .rto_min_ns = rto_min_ns};
+	*all = (struct read_paths){.rto_min_ns = rto_min_ns};
 	all->random = random;
 	list_init(&all->waiting);
-	congestion_init(&all->window, CONGESTION_FOREGROUND);
+	window_user_init(&all->user, wake, ctx);
+	all->share.user = &all->user;
+	all->share.is_unpaced = true; /* the round trips of the nodes differ */
 	for (unsigned i = 0; i < READ_NODES_MAX; i++)
-		congestion_init(&all->node[i].window, CONGESTION_FOREGROUND);
+		all->node[i].share.user = &all->user;
+}
+
+static void look_now(struct read_paths *all, uint64_t now)
+{
+	if (!list_is_empty(&all->waiting))
+		all->user.look_at = now;
+}
+
+void read_paths_bind(struct read_paths *all, uint32_t node, struct window *w)
+{
+	XBD_ASSERT(node < READ_NODES_MAX);
+	if (all->node[node].share.window != w)
+		look_now(all, 0);
+	window_bind(&all->node[node].share, w);
+}
+
+void read_paths_unbind(struct read_paths *all)
+{
+	all->user.wake = NULL;
+	window_bind(&all->share, NULL);
+	for (unsigned i = 0; i < READ_NODES_MAX; i++)
+		window_bind(&all->node[i].share, NULL);
 }
 
 void read_paths_set_local(struct read_paths *all, uint32_t node, bool is_local)
@@ -22,7 +47,7 @@ void read_paths_set_local(struct read_paths *all, uint32_t node, bool is_local)
 }
 
 static inline uint32_t next_burst(const struct read_paths *all, const struct read_attempt *a,
-				  uint32_t todo, const struct congestion *node)
+				  uint32_t todo, const struct window_share *node)
 {
 	uint32_t blocks = todo & ~a->asked;
 	uint64_t bytes;
@@ -32,21 +57,14 @@ static inline uint32_t next_burst(const struct read_paths *all, const struct rea
 		return a->asked ? 0 : blocks_first(todo, 1);
 	if (blocks_fit_any_burst(blocks))
 		return blocks;
-	bytes = min_u64(congestion_burst(node), congestion_burst(&all->window));
+	bytes = min_u64(congestion_burst(window_congestion(node)), congestion_burst(window_congestion(&all->share)));
 	return blocks_first(blocks, (unsigned)bytes / XBD_BLOCK_SIZE);
 }
 
-/* The window for all nodes is not paced: their round trips differ. */
-static inline bool may_request(struct read_paths *all, const struct congestion *node, uint64_t now,
+static inline bool may_request(struct read_paths *all, struct window_share *node, uint64_t now,
 			       uint32_t bytes)
 {
-	uint64_t at = congestion_send_at(node, bytes, 0);
-
-	if (congestion_send_at(&all->window, bytes, 0) == UINT64_MAX)
-		return false;
-	if (at > now)
-		all->look_at = min_u64(all->look_at, at);
-	return at <= now;
+	return window_has_room(&all->share, now, bytes) && window_may_send(node, now, bytes, 0);
 }
 
 uint8_t read_open_slots(const struct read_sources *s, const struct read_attempt *a, uint64_t now,
@@ -55,7 +73,7 @@ uint8_t read_open_slots(const struct read_sources *s, const struct read_attempt 
 	struct read_paths *all = s->paths;
 
 	FOR_BITS (i, slots) {
-		const struct congestion *node = &s->path[i]->window;
+		struct window_share *node = &s->path[i]->share;
 
 		if (!may_request(all, node, now, blocks_bytes(next_burst(all, a, todo, node))))
 			slots &= (uint8_t)~bit64(i);
@@ -66,7 +84,7 @@ uint8_t read_open_slots(const struct read_sources *s, const struct read_attempt 
 uint32_t read_take_blocks(struct read_paths *all, struct read_attempt *a, uint64_t now,
 			  uint32_t todo, struct list_node *entry)
 {
-	struct congestion *node = &a->path->window;
+	struct window_share *node = &a->path->share;
 	uint32_t blocks = 0;
 
 	for (uint32_t burst; (burst = next_burst(all, a, todo, node)); blocks |= burst) {
@@ -74,8 +92,8 @@ uint32_t read_take_blocks(struct read_paths *all, struct read_attempt *a, uint64
 
 		if (!may_request(all, node, now, bytes))
 			break;
-		congestion_sent(node, now, bytes);
-		congestion_sent(&all->window, now, bytes);
+		window_sent(node, now, bytes);
+		window_sent(&all->share, now, bytes);
 		a->asked |= burst;
 		a->asked_at = now;
 	}
@@ -87,12 +105,6 @@ uint32_t read_take_blocks(struct read_paths *all, struct read_attempt *a, uint64
 	return blocks;
 }
 
-static void look_now(struct read_paths *all, uint64_t now)
-{
-	if (!list_is_empty(&all->waiting))
-		all->look_at = now;
-}
-
 void read_note_data(struct read_paths *all, struct read_attempt *a, uint64_t now, uint32_t todo,
 		    uint64_t sent_at)
 {
@@ -100,11 +112,14 @@ void read_note_data(struct read_paths *all, struct read_attempt *a, uint64_t now
 
 	/* A slow store answers the first request. A reply to the retransmission proves a loss. */
 	if (a->suspect && sent_at > a->suspect_at) {
-		congestion_lost(&a->path->window, now, blocks_bytes(a->suspect), a->suspect_at);
+		struct congestion *node = window_congestion(&a->path->share);
+		struct congestion *port = window_congestion(&all->share);
+
+		congestion_lost(node, now, blocks_bytes(a->suspect), a->suspect_at);
 		/* Losses of a single node are its own: its link, or its port. */
 		if (all->last_lossy != a->path &&
-		    (!a->path->window.lossy_percent || congestion_has_queue(&all->window)))
-			congestion_lost(&all->window, now, blocks_bytes(a->suspect), a->suspect_at);
+		    (!node->lossy_percent || congestion_has_queue(port)))
+			congestion_lost(port, now, blocks_bytes(a->suspect), a->suspect_at);
 		all->last_lossy = a->path;
 		a->suspect = 0;
 	}
@@ -112,16 +127,16 @@ void read_note_data(struct read_paths *all, struct read_attempt *a, uint64_t now
 	if (!bytes)
 		return;
 	a->asked &= todo;
-	congestion_acked(&a->path->window, now, bytes);
-	congestion_acked(&all->window, now, bytes);
+	window_acked(&a->path->share, now, bytes);
+	window_acked(&all->share, now, bytes);
 	look_now(all, now);
 }
 
 void read_forget(struct read_paths *all, struct read_attempt *a, uint64_t now)
 {
 	if (a->asked) {
-		congestion_forget(&a->path->window, blocks_bytes(a->asked));
-		congestion_forget(&all->window, blocks_bytes(a->asked));
+		window_forget(&a->path->share, now, blocks_bytes(a->asked));
+		window_forget(&all->share, now, blocks_bytes(a->asked));
 	}
 	a->asked = a->suspect = 0;
 	look_now(all, now);

@@ -9,8 +9,8 @@
 #include "base/bits.h"
 #include "base/list.h"
 #include "base/time.h"
-#include "engine/core/congestion.h"
 #include "engine/core/fragments.h"
+#include "engine/core/window.h"
 
 #define READ_NODES_MAX 64u
 #define RTO_MIN_NS     (2 * NS_MS) /* the default */
@@ -29,7 +29,7 @@ struct rtt {
 };
 
 struct read_path {
-	struct congestion window;
+	struct window_share share;
 	uint64_t answered; /* send time of the newest request with a reply: later ones may be queued
 			    */
 	uint64_t read_ns, read_at; /* smoothed latency of the disk's reads, and its last sample */
@@ -40,11 +40,10 @@ struct read_path {
 };
 
 struct read_paths {
-	struct congestion window; /* for all nodes, whose replies meet at this host's switch port */
+	struct window_share share; /* for all nodes, whose replies meet at this host's switch port */
 	uint64_t answered;
 	struct list waiting; /* reads that wait for a window; the caller serves them */
-	uint64_t look_at;    /* ... then; UINT64_MAX = not before a reply */
-	uint64_t pass;	     /* counts its passes over them */
+	struct window_user user;
 	const struct read_path *last_lossy, *batch;
 	uint64_t batch_until, rto_min_ns, *random;
 	uint8_t batch_left;
@@ -103,7 +102,11 @@ enum read_step read_expire(const struct read_sources *s, struct read_attempt *a,
 
 /* --- read_window.c: congestion control. `todo`: the blocks still to come. --- */
 
-void read_paths_init(struct read_paths *all, uint64_t rto_min_ns, uint64_t *random);
+/* The caller then binds all->share and each node. `wake` as in struct window_user. */
+void read_paths_init(struct read_paths *all, uint64_t rto_min_ns, uint64_t *random,
+		     void (*wake)(void *ctx), void *ctx);
+void read_paths_bind(struct read_paths *all, uint32_t node, struct window *w);
+void read_paths_unbind(struct read_paths *all);
 void read_paths_set_local(struct read_paths *all, uint32_t node, bool is_local);
 /* Those of `slots` whose windows allow a request now. */
 uint8_t read_open_slots(const struct read_sources *s, const struct read_attempt *a, uint64_t now,
@@ -118,9 +121,9 @@ void read_note_data(struct read_paths *all, struct read_attempt *a, uint64_t now
 void read_forget(struct read_paths *all, struct read_attempt *a, uint64_t now);
 void read_end(struct read_paths *all, struct read_attempt *a, uint64_t now);
 
-static inline bool read_window_is_full(const struct read_paths *all)
+static inline bool read_window_is_full(struct read_paths *all, uint64_t now)
 {
-	return congestion_send_at(&all->window, XBD_BLOCK_SIZE, 0) == UINT64_MAX;
+	return !window_has_room(&all->share, now, XBD_BLOCK_SIZE);
 }
 
 /* A read that has been served before waits at the front. */
@@ -200,8 +203,8 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 		read_note_answered(all, p, now - rtt);
 	/* A local replica waits for a CPU, not in the queue of a link. */
 	if ((is_prompt || (is_data && held_ns && held_ns <= rtt && !h->frag)) && !p->is_local)
-		congestion_sample(&all->window, now, rtt,
-				  rtt - congestion_sample(&p->window, now, rtt, held_ns));
+		congestion_sample(window_congestion(&all->share), now, rtt,
+				  rtt - congestion_sample(window_congestion(&p->share), now, rtt, held_ns));
 	if (is_data && XBD_STATUS(h->stamp) == XBD_S_OK) {
 		l->read_ns = (7 * rtt_read_ns(l, now) + min_u64(rtt, READ_MAX_NS)) / 8;
 		l->read_at = now;

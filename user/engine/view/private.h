@@ -138,6 +138,7 @@ struct view {
 	struct view_cached *cache;
 	struct view_node node[VIEW_NODES_MAX];
 	struct read_paths paths;
+	struct window *own_windows; /* where none is shared: by node, then that for all nodes */
 
 	QUEUE(struct co_req) waiting, finished;
 	QUEUE(struct view_op) ready;

@@ -24,7 +24,7 @@ static void enqueue(struct view *v, struct view_query *q, bool front)
 {
 	q->due_at = UINT64_MAX;
 	read_enqueue(&v->paths, &q->queue, front);
-	v->paths.look_at = v->now;
+	v->paths.user.look_at = v->now;
 }
 
 void query_start(struct view *v, struct view_op *op, struct view_query *q,
@@ -220,7 +220,7 @@ static void begin_attempt(struct view *v, struct view_query *q, struct slots s)
 	}
 	from = read_open_slots(src, &q->attempt, v->now, q->todo, read_fast_slots(src, from));
 	if (!from) {
-		query_part(q)->blocked_in = v->paths.pass;
+		query_part(q)->blocked_in = v->paths.user.pass;
 		return;
 	}
 	q->slot = q->tried ? read_choose(src, from)
@@ -234,18 +234,16 @@ static void begin_attempt(struct view *v, struct view_query *q, struct slots s)
 /* In order within a shard. Other shards may have other nodes, and go ahead. */
 static void serve_queue(struct view *v)
 {
-	v->paths.look_at = UINT64_MAX;
-	v->paths.pass++;
 	LIST_FOR_EACH_SAFE (struct view_query, q, &v->paths.waiting, queue) {
 		struct slots s;
 
-		if (read_window_is_full(&v->paths))
+		if (read_window_is_full(&v->paths, v->now))
 			return;
-		if (q->slot == XBD_SLOT_NONE && query_part(q)->blocked_in == v->paths.pass)
+		if (q->slot == XBD_SLOT_NONE && query_part(q)->blocked_in == v->paths.user.pass)
 			continue;
 		s = find_slots(v, q);
 		if (end_if_hopeless(v, q, s)) {
-			v->paths.look_at = v->now; /* the next query may have ended with it */
+			v->paths.user.look_at = v->now; /* the next query may have ended with it */
 			return;
 		}
 		if (q->slot == XBD_SLOT_NONE)
@@ -292,6 +290,9 @@ void query_run(struct view *v)
 			v->timer_at = min_u64(v->timer_at, q->due_at);
 		}
 	}
-	while (v->paths.look_at <= v->now)
+	while (v->paths.user.look_at <= v->now) {
+		window_begin_pass(&v->paths.user);
 		serve_queue(v);
+		window_end_pass(&v->paths.user);
+	}
 }

@@ -39,7 +39,7 @@ static uint64_t measure(struct view *v, uint32_t node, const struct xbd_hdr *h)
 	uint64_t rtt = (v->now - (h->stamp >> STAMP_SHIFT & STAMP_TIME)) % STAMP_WRAP;
 
 	if (n->is_down)
-		congestion_restart(&p->window);
+		window_suspect(&p->share, v->now);
 	n->heard_at = v->now;
 	n->unanswered_at = 0;
 	n->is_down = false;
@@ -168,7 +168,7 @@ static void take_ticket(struct view *v, struct view_part *part, unsigned slot, u
 	LIST_FOR_EACH (struct view_query, q, &v->queries, link)
 		if (q->slot == XBD_SLOT_NONE && query_part(q) == part)
 			read_enqueue(&v->paths, &q->queue, false);
-	v->paths.look_at = v->now;
+	v->paths.user.look_at = v->now;
 }
 
 /* A store that is out of service, or has restarted, still has the data. */

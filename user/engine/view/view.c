@@ -69,6 +69,18 @@ static bool copy_config(struct view *v, const struct view_config *cfg)
 	return true;
 }
 
+static bool init_paths(struct view *v, const struct view_config *cfg)
+{
+	read_paths_init(&v->paths, RTO_MIN_NS, &v->random, v->effects.wake, v->ctx);
+	v->own_windows = calloc(VIEW_NODES_MAX + 1, sizeof(*v->own_windows));
+	if (!v->own_windows)
+		return false;
+	window_bind(&v->paths.share, cfg->all_reads ?: &v->own_windows[VIEW_NODES_MAX]);
+	for (uint32_t i = 0; i < VIEW_NODES_MAX; i++)
+		view_set_window(v, i, NULL);
+	return true;
+}
+
 struct view *view_new(const struct view_config *cfg, const struct view_effects *effects, void *ctx)
 {
 	struct view *v = calloc(1, sizeof(*v));
@@ -82,10 +94,9 @@ struct view *view_new(const struct view_config *cfg, const struct view_effects *
 	v->serial = cfg->serial ?: &v->own_serial;
 	v->timer_at = UINT64_MAX;
 	list_init(&v->queries);
-	read_paths_init(&v->paths, RTO_MIN_NS, &v->random);
 	for (unsigned i = 0; i < VIEW_NODES_MAX; i++)
 		v->node[i].rtt.rto_ns = 4 * RTO_MIN_NS;
-	if (copy_config(v, cfg)) {
+	if (init_paths(v, cfg) && copy_config(v, cfg)) {
 		v->ncached = (uint32_t)min_u64(cfg->cache_regions ? cfg->cache_regions
 								  : CACHE_BYTES / sizeof(*v->cache),
 					       v->layer[0].blocks / XBD_REGION_BLOCKS + 1);
@@ -106,6 +117,8 @@ void view_free(struct view *v)
 		free(v->volume[i].shards);
 	for (uint32_t i = 0; i < v->nlayers; i++)
 		free(v->layer[i].part);
+	read_paths_unbind(&v->paths);
+	free(v->own_windows);
 	free(v->layer);
 	free(v->cache);
 	free(v->op);
@@ -283,7 +296,7 @@ void view_tick(struct view *v, uint64_t now_ns)
 
 uint64_t view_deadline(const struct view *v)
 {
-	return has_work(v) ? 0 : min_u64(v->timer_at, v->paths.look_at);
+	return has_work(v) ? 0 : min_u64(v->timer_at, v->paths.user.look_at);
 }
 
 /* The slots of this shard are other stores from now on. */
@@ -308,6 +321,11 @@ static void move_shard(struct view *v, struct view_volume *vol, uint32_t index,
 void view_set_local(struct view *v, uint32_t node, bool is_local)
 {
 	read_paths_set_local(&v->paths, node, is_local);
+}
+
+void view_set_window(struct view *v, uint32_t node, struct window *reads)
+{
+	read_paths_bind(&v->paths, node, reads ?: &v->own_windows[node]);
 }
 
 void view_move(struct view *v, const struct view_volume *volume)

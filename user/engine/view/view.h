@@ -26,6 +26,7 @@
 #define VIEW_EMPTY	 UINT16_MAX /* co_req.older: compare with a volume of zeroes */
 
 struct view;
+struct window;
 
 struct view_shard {
 	uint32_t id;
@@ -62,6 +63,7 @@ struct view_config {
 	uint64_t seed;		/* random: request numbers must differ from an earlier reader's */
 	uint64_t
 		*serial; /* borrowed: counts the requests of all readers on a socket; NULL = none */
+	struct window *all_reads; /* borrowed: co_lane_all_reads(); NULL = it has its own */
 };
 
 struct view_effects {
@@ -71,6 +73,8 @@ struct view_effects {
 	/* No known store of a shard serves it: read the metadata again, then call view_move or
 	 * view_fail. At most once a second. May be NULL. */
 	void (*look_up)(void *ctx);
+	/* As in struct co_effects, for view_tick. */
+	void (*wake)(void *ctx);
 };
 
 /* Counters: X(name, text) */
@@ -100,6 +104,8 @@ struct view_status {
 struct view *view_new(const struct view_config *cfg, const struct view_effects *effects, void *ctx);
 /* Unfinished requests are forgotten: end them first with view_fail and view_tick. */
 void view_free(struct view *v);
+/* Borrowed: co_lane_reads() of the node. NULL, as at first: it has its own. */
+void view_set_window(struct view *v, uint32_t node, struct window *reads);
 
 /*
  * READ, MAP, EXTENTS and FLUSH, by the rules of coordinator/request.h. Any number may be submitted.

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "engine/coordinator/state/state.h"
+#include "engine/coordinator/state/link.h"
 
 #define ROOM   (1ull << 40 | XBD_ROOM_SAID)
 #define LOADED (1u << 20)
@@ -36,10 +36,10 @@ static int set_up(void **state)
 static void write_behind_others(struct world *w, uint64_t offset, uint32_t len)
 {
 	for (uint32_t i = 0; i < NODES; i++)
-		w->co->path[i].writes.in_flight += BLOCK;
+		co_writes_to(w->co, i)->in_flight += BLOCK;
 	world_do(w, CO_WRITE, offset, len, 1);
 	for (uint32_t i = 0; i < NODES; i++)
-		w->co->path[i].writes.in_flight -= BLOCK;
+		co_writes_to(w->co, i)->in_flight -= BLOCK;
 }
 
 /* A write each millisecond, counted from zero. Each must be complete without a retransmission. */
@@ -134,7 +134,7 @@ static unsigned write_behind_a_short_queue(struct world *w, unsigned ms, unsigne
 
 		for (unsigned i = 0; i < (relayed ? relayed_rate : 2); i++) {
 			for (uint32_t node = 0; node < NODES; node++)
-				w->co->path[node].writes.queue_ns = 2 * MS;
+				co_writes_to(w->co, node)->queue_ns = 2 * MS;
 			world_do(w, CO_WRITE, (uint64_t)i * BLOCK, BLOCK, 1);
 			relayed = world_counters(w)->relayed != before;
 		}
@@ -200,10 +200,10 @@ static bool starts_the_relay(struct world *w, struct delay d)
 	for (unsigned ms = 0; ms < 200; ms++) {
 		w->backlog = 0;
 		for (uint32_t node = 0; node < NODES; node++)
-			w->co->path[node].writes.queue_ns = d.queue_ms * MS;
+			co_writes_to(w->co, node)->queue_ns = d.queue_ms * MS;
 		world_submit(w, CO_WRITE, 0, 8 * BLOCK, 1);
 		w->backlog = d.flushed_backlog;
-		co_note_flushed(w->co);
+		co_lane_note_flushed(w->co->lane);
 		if (w->now == pong_at)
 			co_host_answered(w->co, w->now, 0, 0);
 		world_run(w, MS);

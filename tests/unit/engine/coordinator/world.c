@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "engine/coordinator/state/state.h"
+#include "engine/coordinator/state/link.h"
 #include "stores.h"
 
 /* A message on its way to the coordinator. */
@@ -170,9 +170,9 @@ int world_setup(void **state)
 
 void world_open_windows(struct world *w)
 {
-	w->co->read_paths.window.window = CO_CHUNK;
+	w->co->lane->reads.congestion.window = CO_CHUNK;
 	for (uint32_t node = 0; node < ALL; node++)
-		w->co->path[node].writes.window = w->co->read_paths.node[node].window.window =
+		co_writes_to(w->co, node)->window = co_reads_from(w->co, node)->window =
 			CO_CHUNK;
 }
 

@@ -15,6 +15,7 @@
 
 struct reader {
 	struct read_paths paths;
+	struct window windows[4];
 	struct read_sources sources;
 	struct rtt rtt[3];
 	uint64_t now, random;
@@ -26,9 +27,11 @@ struct reader {
 static void start(struct reader *r, uint64_t disk_us)
 {
 	*r = (struct reader){.now = NS_S, .random = 1, .disk_us = disk_us};
-	read_paths_init(&r->paths, RTO_MIN_NS, &r->random);
+	read_paths_init(&r->paths, RTO_MIN_NS, &r->random, NULL, NULL);
+	window_bind(&r->paths.share, &r->windows[3]);
 	r->sources.paths = &r->paths;
 	for (unsigned i = 0; i < 3; i++) {
+		read_paths_bind(&r->paths, i, &r->windows[i]);
 		r->sources.path[i] = &r->paths.node[i];
 		r->sources.rtt[i] = &r->rtt[i];
 	}
@@ -140,13 +143,13 @@ static void a_local_stall_cuts_no_window_and_is_soon_forgotten(void **state)
 
 	start(&r, REMOTE_US - 30);
 	(void)run_reads(&r);
-	congestion_sent(&p->window, r.now, XBD_BLOCK_SIZE);
-	congestion_sent(&r.paths.window, r.now, XBD_BLOCK_SIZE);
+	window_sent(&p->share, r.now, XBD_BLOCK_SIZE);
+	window_sent(&r.paths.share, r.now, XBD_BLOCK_SIZE);
 	p->nreads++;
 	r.now += 80 * NS_MS;
 	(void)read_measure(&r.paths, p, &r.rtt[LOCAL], r.now, 80 * NS_MS, &h, false, 0);
 	p->nreads--;
-	assert_int_equal(p->window.cut_at | r.paths.window.cut_at, 0);
+	assert_int_equal(r.windows[LOCAL].congestion.cut_at | r.windows[3].congestion.cut_at, 0);
 	p->read_ns = 10 * NS_MS; /* probes then follow each other closely enough to be smoothed */
 	assert_in_range(run_reads(&r), 97, 100);
 }

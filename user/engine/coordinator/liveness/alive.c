@@ -50,7 +50,7 @@ static void take_for_down(struct co_shard *sh, uint8_t slot)
 	XBD_ASSERT(r->link.alive);
 	co_link_set_alive(&r->link, false);
 	if (!are_all_silent(sh))
-		co_link_restart_path(sh->co, r->node);
+		co_link_suspect_path(sh->co, r->node);
 	co_wake(sh);
 	if (co_has_promised(r))
 		co_report(sh, CO_EVENT_REPLICA_DOWN, slot, 0);
@@ -154,7 +154,7 @@ void co_address_changed(struct co *co, uint64_t now_ns, uint32_t node)
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);
 	co->now = now_ns;
-	co_link_restart_path(co, node);
+	co_link_suspect_path(co, node);
 	for (uint32_t k = 0; k < co->cfg.nshards && !co->fenced; k++) {
 		struct co_shard *sh = &co->shards[k];
 

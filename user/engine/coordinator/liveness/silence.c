@@ -17,8 +17,8 @@ static void report_losses(struct co *co, uint64_t nodes)
 	bool is_over = co->now - co->retries_at >= RETRIES_NS;
 
 	FOR_BITS (node, co->effects.note_loss ? nodes : 0) {
-		struct congestion *writes = &co->path[node].writes;
-		struct congestion *reads = &co->read_paths.node[node].window;
+		struct congestion *writes = co_writes_to(co, node);
+		struct congestion *reads = co_reads_from(co, node);
 		uint32_t *retries = &co->host[node].retries;
 
 		if (writes->seems_lossy || reads->seems_lossy || co->host[node].no_data ||
@@ -51,17 +51,23 @@ static void add_load(const struct co *co, const struct congestion *c, bool waits
 		load->limited_percent = 100;
 }
 
+/* One coordinator of the lane reports for all. */
 static void report_loads(struct co *co, uint64_t nodes)
 {
 	FOR_BITS (node, co->effects.note_load ? nodes : 0) {
 		const struct co_path *p = &co->path[node];
+		struct co_peer *peer = co_lane_peer(co, node);
 		struct path_load load = {0};
 
-		add_load(co, &p->writes,
-			 !list_is_empty(&co->write_queue.ops) || !list_is_empty(&p->backlog),
-			 &load);
-		add_load(co, &co->read_paths.node[node].window,
-			 !list_is_empty(&co->read_paths.waiting), &load);
+		peer->writes_wait |=
+			!list_is_empty(&co->write_queue.ops) || !list_is_empty(&p->backlog);
+		peer->reads_wait |= !list_is_empty(&co->read_paths.waiting);
+		if (co->now < peer->report_at)
+			continue;
+		add_load(co, &peer->writes.congestion, peer->writes_wait, &load);
+		add_load(co, &peer->reads.congestion, peer->reads_wait, &load);
+		peer->writes_wait = peer->reads_wait = false;
+		peer->report_at = co->now + SILENT_NS;
 		if (load.bytes)
 			co->effects.note_load(co->ctx, node, &load);
 	}

@@ -140,7 +140,7 @@ static void ask_first(struct co_op *op, uint32_t todo)
 		return;
 	}
 	wait_for_window(op, false);
-	op->sh->co->read_paths.look_at = op->sh->co->now;
+	op->sh->co->read_paths.user.look_at = op->sh->co->now;
 }
 
 void co_read_start(struct co_op *op)
@@ -327,7 +327,7 @@ void co_read_stop_waiting_for(struct co_shard *sh, uint8_t slot)
 {
 	struct co *co = sh->co;
 
-	co->reads.timers_at = co->read_paths.look_at = co->now;
+	co->reads.timers_at = co->read_paths.user.look_at = co->now;
 	LIST_FOR_EACH (struct co_op, op, &co->reads.list, link)
 		if (op->sh == sh && op->read.request_number && op->read.from == slot)
 			op->read.at = co->now;
@@ -402,28 +402,33 @@ void co_read_tick(struct co *co)
 }
 
 /* In order within a shard. Other shards may have other nodes, and go ahead. */
-void co_read_serve_queue(struct co *co)
+static void serve_queue(struct co *co)
 {
 	struct read_paths *q = &co->read_paths;
 	uint32_t blocked = 0;
 
-	if (co->now < q->look_at)
-		return;
-	q->look_at = UINT64_MAX;
-	q->pass++;
 	LIST_FOR_EACH_SAFE (struct co_op, op, &q->waiting, queue) {
-		if (read_window_is_full(q) || blocked == co->cfg.nshards)
+		if (read_window_is_full(q, co->now) || blocked == co->cfg.nshards)
 			return;
 		if (op->read.request_number) {
 			send_question(op);
-		} else if (op->sh->reads_blocked_in != q->pass) {
+		} else if (op->sh->reads_blocked_in != q->user.pass) {
 			ask_replica(op);
 			if (list_is_linked(&op->queue) && !op->read.request_number) {
-				op->sh->reads_blocked_in = q->pass;
+				op->sh->reads_blocked_in = q->user.pass;
 				blocked++;
 			}
 		}
 	}
+}
+
+void co_read_serve_queue(struct co *co)
+{
+	if (co->now < co->read_paths.user.look_at)
+		return;
+	window_begin_pass(&co->read_paths.user);
+	serve_queue(co);
+	window_end_pass(&co->read_paths.user);
 }
 
 void co_read_use_base(struct co *co)

@@ -84,8 +84,14 @@ void co_link_end_failure(struct co_link *l)
 
 void co_link_restart_path(struct co *co, uint32_t node)
 {
-	congestion_restart(&co->path[node].writes);
-	congestion_restart(&co->read_paths.node[node].window);
+	congestion_restart(co_writes_to(co, node));
+	congestion_restart(co_reads_from(co, node));
+}
+
+void co_link_suspect_path(struct co *co, uint32_t node)
+{
+	window_suspect(&co->path[node].writes, co->now);
+	window_suspect(&co->read_paths.node[node].share, co->now);
 }
 
 /* Packets keep their order: bursts that precede an answered lease have left the network. */
@@ -99,8 +105,8 @@ static void release_bursts(struct co *co, struct co_path *p, const struct xbd_hd
 
 		if (sent_at > b->sent_at ||
 		    (leased->shard == b->shard && leased->ver > b->request)) {
-			congestion_acked(&p->writes, co->now, b->bytes);
-			co->write_queue.look_at = co->now;
+			window_acked(&p->writes, co->now, b->bytes);
+			co->write_queue.user.look_at = co->now;
 		} else {
 			p->burst[left++] = *b;
 		}
@@ -118,7 +124,7 @@ static void measure_ack(struct co *co, struct co_path *p, struct rtt *l, const s
 			return;
 		rtt_sample(l, rtt, co->rto_min_ns);
 		if (ack->commit && ack->commit <= rtt && !ack->frag)
-			congestion_sample(&p->writes, co->now, rtt, ack->commit);
+			congestion_sample(window_congestion(&p->writes), co->now, rtt, ack->commit);
 	}
 	co_path_note_write_answer(p, co->now - rtt);
 }
@@ -142,7 +148,7 @@ void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *an
 				answered) &&
 		   is_lease) {
 		co_path_note_write_answer(p, co->now - rtt);
-		congestion_sample(&p->writes, co->now, rtt, 0);
+		congestion_sample(window_congestion(&p->writes), co->now, rtt, 0);
 		release_bursts(co, p, answer, co->now - rtt);
 	}
 }

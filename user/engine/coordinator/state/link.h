@@ -23,12 +23,24 @@ void co_link_end_failure(struct co_link *l);
 
 /* Learn the round-trip time from an answer. */
 void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *answer);
-/* The path to the node may be another one from now on. */
+/* The path to the node is another one from now on. */
 void co_link_restart_path(struct co *co, uint32_t node);
+/* ... or may be, as far as this volume can tell. */
+void co_link_suspect_path(struct co *co, uint32_t node);
 /* When a question was sent, from the 56 bits of its stamp that the answer brings back. */
 static inline uint64_t co_stamp_time(uint64_t now, uint64_t stamp)
 {
 	return now - ((now - stamp) & XBD_STAMP_MASK);
+}
+
+static inline struct congestion *co_writes_to(const struct co *co, uint32_t node)
+{
+	return window_congestion(&co->path[node].writes);
+}
+
+static inline struct congestion *co_reads_from(const struct co *co, uint32_t node)
+{
+	return window_congestion(&co->read_paths.node[node].share);
 }
 
 /* The node has replied to nothing for a while. It may still receive what this host sends. */

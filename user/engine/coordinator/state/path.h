@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Congestion state of the paths to the nodes, shared by all shards, and what waits for them. */
+/* The volume's shares of the windows to the nodes, and what waits for them. */
 #ifndef XBD_CO_STATE_PATH_H
 #define XBD_CO_STATE_PATH_H
 
@@ -17,17 +17,19 @@ struct co_burst {
 };
 
 struct co_path {
-	struct congestion writes;
+	struct window_share writes;
 	/* Of struct co_transfer: writes for this node alone. Those that have begun come first. */
 	struct list backlog;
-	bool backlog_turn;	     /* a write for all replicas was the last to begin */
 	uint64_t write_answered;     /* as read_path.answered */
 	uint64_t probe_at, probe_ns; /* the next repetition of such a write, and its backoff */
 	/* Oldest first. No ACK is due for them: they leave the window with the next lease. */
 	struct co_burst burst[PATH_BURSTS];
 	uint8_t bursts;
-	uint8_t padding[200]; /* to 512 bytes: each write indexes this some twenty times */
+	bool backlog_turn; /* a write for all replicas was the last to begin */
+	uint8_t sender; /* as by co_set_peer() */
 };
+
+_Static_assert(sizeof(struct co_path) == 256, "each write indexes these some twenty times");
 
 /* One write on its way to one replica. Owner: write/flow.c */
 struct co_transfer {
@@ -42,8 +44,7 @@ struct co_transfer {
 /* Writes that wait for a congestion window, oldest first. */
 struct co_queue {
 	struct list ops;
-	uint64_t look_at; /* UINT64_MAX = not before an answer */
-	uint64_t pass;	  /* counts the passes over the list */
+	struct window_user user; /* also for the backlogs */
 };
 
 static inline void co_path_note_write_answer(struct co_path *p, uint64_t sent_at)

@@ -5,6 +5,8 @@
 
 #include "engine/coordinator/coordinator.h"
 
+struct congestion;
+
 /*
  * The head changes after this many blocks, also within a write. A node's switch port gets data from
  * the owner and from the other heads at once, and has to buffer about one run. A run should also
@@ -14,8 +16,9 @@
 
 #define BROKEN_LOSSES 3u /* in a row: the path is reported */
 
-/* From one node to another, for all shards. The last three are owned by resync/route.c. */
+/* From one peer to another, for all shards of a lane. The last three are owned by resync/route.c. */
 struct co_relay_path {
+	uint32_t generation; /* the sum of both co_peer.generation */
 	bool proven;	       /* else only trials use it */
 	uint8_t trials;	       /* since it last delivered */
 	uint8_t lost;	       /* writes or repairs in a row that certainly did not arrive */
@@ -35,12 +38,12 @@ struct co_relay_cpu {
 /* Do the nodes' daemons cause it? */
 struct co_relay_probe {
 	uint64_t sent_at;
-	uint8_t node;
+	const struct congestion *path;
 	bool pending;
 	uint8_t prompt; /* recent replies that met no queue, minus those that did */
 };
 
-/* Whether writes are relayed. */
+/* Whether the writes of a lane are relayed. */
 struct co_relay_switch {
 	uint64_t until;			/* the link counts as full */
 	uint64_t sampled_at;		/* the last look at its queue */
@@ -49,8 +52,9 @@ struct co_relay_switch {
 	uint8_t delayed;		/* ... and a long queue on all paths */
 	int score;			/* rises with each queue that no CPU explains */
 	bool has_queue;			/* the last sample found a queue on all paths */
-	uint8_t node;			/* ... on the path to this node, among others */
-	uint64_t unchecked;		/* bytes written into it since co_note_flushed() looked */
+	struct co *writer; /* ... of this coordinator; NULL = it has ended */
+	uint8_t node;			/* ... on the path to this node of it, among others */
+	uint64_t unchecked;		/* bytes written into it since the last flush that looked */
 	uint32_t samples, short_queues; /* of the period in which a rate is measured */
 	uint64_t last_rate;		/* bytes per ms in the last period of direct writes */
 	uint64_t own_until;		/* queues count as those of this host's link */
@@ -66,9 +70,6 @@ struct co_relay {
 	struct xbd_endpoint address[CO_NODES_MAX]; /* port 0: its writes go directly */
 	uint32_t generation;			   /* of the addresses */
 	uint64_t heads;				   /* nodes (bits) that can forward */
-	struct co_relay_path *path;		   /* [head * CO_NODES_MAX + target] */
-	uint64_t blocks;			   /* relayed so far: chooses the head */
-	struct co_relay_switch mode;
 };
 
 /* Which addresses the replicas of a shard have confirmed. */

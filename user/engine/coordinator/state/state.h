@@ -20,6 +20,7 @@
 #include "engine/coordinator/state/cache.h"
 #include "engine/coordinator/state/deferral.h"
 #include "engine/coordinator/state/history.h"
+#include "engine/coordinator/state/lane.h"
 #include "engine/coordinator/state/limits.h"
 #include "engine/coordinator/state/op.h"
 #include "engine/coordinator/state/replica.h"
@@ -282,7 +283,7 @@ struct co_shard {
 	struct co_acked acked;
 	struct co_repairs repairs;
 	struct co_writes writes;
-	uint64_t reads_blocked_in; /* read_paths.pass. Owner: read/read.c */
+	uint64_t reads_blocked_in; /* window_user.pass. Owner: read/read.c */
 	struct co_trims trims;
 	struct co_resync resync;
 	struct co_history history; /* Owner: history/ and state/cuts.c */
@@ -404,6 +405,7 @@ struct co {
 	struct co_headroom headroom;
 	struct co_host host[CO_NODES_MAX];
 	struct co_node node[CO_NODES_MAX];
+	struct co_lane *lane;
 	struct co_path path[CO_NODES_MAX];
 	struct co_queue write_queue;
 	struct read_paths read_paths;

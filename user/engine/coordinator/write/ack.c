@@ -31,6 +31,7 @@ static void complete_write(struct co_op *op)
 	if (op->kind == CO_WRITE) {
 		co->n.writes++;
 		co->n.write_bytes += op->req->len;
+		co->lane->write_bytes += op->req->len;
 	} else {
 		co->n.zeroes++;
 	}

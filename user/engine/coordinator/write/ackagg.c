@@ -7,7 +7,6 @@
 void co_ackagg_open(struct co_op *op)
 {
 	struct co_shard *sh = op->sh;
-	const uint8_t *senders = sh->co->cfg.senders;
 	struct xbd_ackagg_op *slot;
 	uint8_t voters;
 
@@ -31,7 +30,7 @@ void co_ackagg_open(struct co_op *op)
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
 		uint8_t node = sh->replica[i].node;
 
-		slot->node[i] = senders && node != XBD_SLOT_NONE ? senders[node] : node;
+		slot->node[i] = node != XBD_SLOT_NONE ? sh->co->path[node].sender : node;
 		if (co_flow_is_tight(sh, i))
 			slot->urgent |= bit8(i);
 	}

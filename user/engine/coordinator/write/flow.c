@@ -16,7 +16,7 @@ void co_flow_clear(struct co_flow *f)
 static void look_now(struct co *co)
 {
 	if (co->backlogs || !list_is_empty(&co->write_queue.ops))
-		co->write_queue.look_at = co->now;
+		co->write_queue.user.look_at = co->now;
 }
 
 static void enter_backlog(struct co_op *op, uint8_t slot)
@@ -90,13 +90,13 @@ void co_flow_split(struct co_op *op, uint8_t slots)
 }
 
 /* No lease would release them if the node left the shard. */
-static void forget_bursts(struct co_path *p, uint32_t shard)
+static void forget_bursts(struct co_path *p, const struct co_shard *sh)
 {
 	uint8_t left = 0;
 
 	for (uint8_t i = 0; i < p->bursts; i++) {
-		if (p->burst[i].shard == shard)
-			congestion_forget(&p->writes, p->burst[i].bytes);
+		if (p->burst[i].shard == sh->id)
+			window_forget(&p->writes, sh->co->now, p->burst[i].bytes);
 		else
 			p->burst[left++] = p->burst[i];
 	}
@@ -115,10 +115,10 @@ void co_flow_remove(struct co_op *op, uint8_t slot)
 		XBD_ASSERT(f->wire_bytes >= bytes);
 		f->wire_bytes -= bytes;
 		if (!f->wire_bytes && p->bursts)
-			forget_bursts(p, op->sh->id);
+			forget_bursts(p, op->sh);
 	}
 	op->write.begun &= (uint8_t)~bit8(slot);
-	congestion_forget(&p->writes, op->write.to[slot].flying * XBD_BLOCK_SIZE);
+	window_forget(&p->writes, op->sh->co->now, op->write.to[slot].flying * XBD_BLOCK_SIZE);
 	op->write.to[slot].flying = 0;
 	stop_waiting(op, slot);
 	look_now(op->sh->co);
@@ -165,7 +165,7 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 {
 	struct co_transfer *t = &op->write.to[slot];
 	struct co_shard *sh = op->sh;
-	struct congestion *c = &co_flow_path(op, slot)->writes;
+	struct window_share *share = &co_flow_path(op, slot)->writes;
 	unsigned count = count_bits(blocks);
 	uint64_t now = sh->co->now;
 
@@ -174,9 +174,9 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 	op->write.begun |= bit8(slot);
 	op->write.touched |= bit8(slot);
 	if (blocks)
-		congestion_sent(c, now, count * XBD_BLOCK_SIZE);
+		window_sent(share, now, count * XBD_BLOCK_SIZE);
 	t->unsent &= ~blocks;
-	if (t->unsent && congestion_is_strict(c))
+	if (t->unsent && congestion_is_strict(window_congestion(share)))
 		follow_with_lease(op, slot, blocks);
 	else
 		t->flying += count;
@@ -202,7 +202,7 @@ void co_flow_note_arrived(struct co_op *op, uint8_t slot, uint32_t end)
 
 	if (t->flying <= left)
 		return;
-	congestion_acked(&p->writes, op->sh->co->now, (t->flying - left) * XBD_BLOCK_SIZE);
+	window_acked(&p->writes, op->sh->co->now, (t->flying - left) * XBD_BLOCK_SIZE);
 	t->flying = left;
 	co_path_note_write_answer(p, t->sent_at);
 	look_now(op->sh->co);
@@ -211,14 +211,14 @@ void co_flow_note_arrived(struct co_op *op, uint8_t slot, uint32_t end)
 void co_flow_note_missing(struct co_op *op, uint8_t slot, uint32_t blocks, uint32_t bytes)
 {
 	struct co_transfer *t = &op->write.to[slot];
-	struct congestion *c = &co_flow_path(op, slot)->writes;
+	struct congestion *c = co_flow_congestion(op, slot);
 	uint8_t gone = (uint8_t)min_u64(count_bits(blocks), t->flying);
 
 	if (bytes && (t->flying || (t->unsent && congestion_is_strict(c))))
 		congestion_lost(c, op->sh->co->now, bytes, t->sent_at);
 	if (!blocks)
 		return;
-	congestion_forget(c, gone * XBD_BLOCK_SIZE);
+	window_forget(&co_flow_path(op, slot)->writes, op->sh->co->now, gone * XBD_BLOCK_SIZE);
 	t->flying -= gone;
 	t->unsent |= blocks;
 	op->write.waiting |= bit8(slot);
@@ -243,7 +243,7 @@ bool co_flow_is_tight(const struct co_shard *sh, uint8_t slot)
 
 	if (sh->replica[slot].node == XBD_SLOT_NONE)
 		return false;
-	c = &sh->co->path[sh->replica[slot].node].writes;
+	c = co_writes_to(sh->co, sh->replica[slot].node);
 	return f->inflight_bytes > f->wire_bytes || 2 * f->wire_bytes > most_bytes(sh, slot) ||
 	       2 * c->in_flight > c->window;
 }
@@ -253,7 +253,7 @@ static uint64_t expected_latency_ns(const struct co_shard *sh, uint8_t slot)
 	uint8_t node = sh->replica[slot].node;
 
 	return sh->co->node[node].disk.latency_ns +
-	       congestion_network_ns(&sh->co->path[node].writes);
+	       congestion_network_ns(co_writes_to(sh->co, node));
 }
 
 uint8_t co_flow_slow_slots(const struct co_shard *sh)
@@ -277,6 +277,7 @@ uint64_t co_flow_defer_repetition(struct co_op *op, uint8_t slot)
 	const struct co_transfer *t = &op->write.to[slot];
 	uint64_t now = op->sh->co->now, rto_ns = op->sh->replica[slot].link.rtt.rto_ns;
 	struct co_path *p = co_flow_path(op, slot);
+	const struct congestion *c = window_congestion(&p->writes);
 
 	if (!t->flying || max_u64(t->sent_at, t->asked_at) < p->write_answered)
 		return 0;
@@ -286,7 +287,7 @@ uint64_t co_flow_defer_repetition(struct co_op *op, uint8_t slot)
 		return min_u64(p->probe_at, now + rto_ns);
 	p->probe_ns = min_u64(2 * max_u64(p->probe_ns, rto_ns), RTO_MAX_NS);
 	p->probe_at = now + p->probe_ns;
-	if (!congestion_is_strict(&p->writes) || 2 * p->writes.in_flight <= p->writes.window)
+	if (!congestion_is_strict(c) || 2 * c->in_flight <= c->window)
 		return 0;
 	renew_leases_now(op->sh); /* a few repeated blocks would double so small a window */
 	return now + rto_ns;

@@ -49,4 +49,9 @@ static inline struct co_path *co_flow_path(const struct co_op *op, uint8_t slot)
 	return &op->sh->co->path[op->write.to[slot].node];
 }
 
+static inline struct congestion *co_flow_congestion(const struct co_op *op, uint8_t slot)
+{
+	return window_congestion(&co_flow_path(op, slot)->writes);
+}
+
 #endif

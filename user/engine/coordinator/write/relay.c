@@ -53,11 +53,11 @@ static struct co_op_relay choose_heads(struct co_op *op, uint8_t slots)
 	return count_bits(best.slots) > 1 ? best : (struct co_op_relay){0};
 }
 
-static uint8_t next_head(struct co_relay *r, uint8_t heads, uint32_t blocks)
+static uint8_t next_head(struct co_lane *l, uint8_t heads, uint32_t blocks)
 {
-	for (uint64_t n = r->blocks / RELAY_RUN % count_bits(heads); n; n--)
+	for (uint64_t n = l->relayed_blocks / RELAY_RUN % count_bits(heads); n; n--)
 		heads &= (uint8_t)(heads - 1);
-	r->blocks += blocks;
+	l->relayed_blocks += blocks;
 	return (uint8_t)__builtin_ctz(heads);
 }
 
@@ -76,7 +76,7 @@ static void make_plan(struct co_op *op, uint8_t slots)
 	plan->heads = 0;
 	for (uint32_t at = 0; at < op->count; at += RELAY_RUN) {
 		uint8_t head =
-			next_head(&co->relay, heads, (uint32_t)min_u64(RELAY_RUN, op->count - at));
+			next_head(co->lane, heads, (uint32_t)min_u64(RELAY_RUN, op->count - at));
 
 		plan->head[at / RELAY_RUN] = head;
 		plan->heads |= bit8(head);

@@ -10,10 +10,7 @@
 
 struct co_relay_path *co_relay_paths_find(const struct co_shard *sh, uint8_t head, uint8_t target)
 {
-	uint32_t from = sh->replica[head].node, to = sh->replica[target].node;
-
-	XBD_ASSERT(from < CO_NODES_MAX && to < CO_NODES_MAX);
-	return &sh->co->relay.path[from * CO_NODES_MAX + to];
+	return co_lane_path(sh->co, sh->replica[head].node, sh->replica[target].node);
 }
 
 /* A slot may have lost its node since the write was sent. */
@@ -132,6 +129,5 @@ void co_relay_paths_note_answer(struct co_op *op, uint8_t slot, const struct xbd
 
 bool co_is_path_broken(const struct co *co, uint32_t from, uint32_t to)
 {
-	XBD_ASSERT(from < CO_NODES_MAX && to < CO_NODES_MAX);
-	return co->relay.path[from * CO_NODES_MAX + to].lost == BROKEN_LOSSES;
+	return co_lane_path(co, from, to)->lost == BROKEN_LOSSES;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/coordinator/write/relay_switch.h"
 
+#include "engine/coordinator/state/link.h"
 #include "engine/coordinator/state/operation.h"
 
 #define SAMPLE_NS      (1 * NS_MS)
@@ -28,11 +29,11 @@ static bool has_backlog(const struct co_shard *sh, uint8_t slots)
 	uint64_t bytes = sh->replica[__builtin_ctz(slots)].flow.inflight_bytes, in_flight = 0;
 
 	FOR_BITS (i, slots)
-		in_flight += co->path[sh->replica[i].node].writes.in_flight;
+		in_flight += co_writes_to(co, sh->replica[i].node)->in_flight;
 	if (co->effects.backlog) /* a system call */
 		bytes = in_flight >= BACKLOG_LEAST ? co->effects.backlog(co->ctx) : 0;
-	/* One of many volumes has only its share of the queue: a sample's worth of its writes. */
-	return bytes >= min_u64(max_u64(co->relay.mode.sent, BACKLOG_LEAST), BACKLOG_BYTES);
+	/* One of many senders has only its share of the queue: a sample's worth of its writes. */
+	return bytes >= min_u64(max_u64(co->lane->relay.sent, BACKLOG_LEAST), BACKLOG_BYTES);
 }
 
 /* The socket does not see a queue further on, nor one that drains before each new write. */
@@ -41,7 +42,7 @@ static uint64_t common_queue_ns(const struct co_shard *sh, uint8_t slots)
 	uint64_t least = UINT64_MAX;
 
 	FOR_BITS (i, slots)
-		least = min_u64(least, sh->co->path[sh->replica[i].node].writes.queue_ns);
+		least = min_u64(least, co_writes_to(sh->co, sh->replica[i].node)->queue_ns);
 	return least;
 }
 
@@ -51,7 +52,7 @@ static uint64_t common_queue_ns(const struct co_shard *sh, uint8_t slots)
  */
 static uint64_t discount_own_cpu(struct co *co, uint64_t queue_ns)
 {
-	struct co_relay_cpu *c = &co->relay.mode.cpu;
+	struct co_relay_cpu *c = &co->lane->relay.cpu;
 	uint64_t span_ns = co->now - c->read_at;
 
 	if (!co->effects.cpu_time)
@@ -71,18 +72,19 @@ static uint64_t discount_own_cpu(struct co *co, uint64_t queue_ns)
 	return queue_ns * c->idle_percent / 100;
 }
 
-void co_note_flushed(struct co *co)
+void co_lane_note_flushed(struct co_lane *l)
 {
-	struct co_relay_switch *s = &co->relay.mode;
+	struct co_relay_switch *s = &l->relay;
 	struct co_relay_probe *p = &s->probe;
+	struct co *co = s->writer;
 
-	if (s->unchecked < BACKLOG_LEAST)
+	if (s->unchecked < BACKLOG_LEAST || !co)
 		return;
 	s->unchecked = 0;
 	/* About a millisecond of copies waits for the link, however busy the CPUs are. */
 	if (s->last_rate &&
 	    co->effects.backlog(co->ctx) >= max_u64(2 * s->last_rate, BACKLOG_LEAST)) {
-		s->own_until = co->now + OWN_NS + 2 * co->path[s->node].writes.queue_ns;
+		s->own_until = co->now + OWN_NS + 2 * co_writes_to(co, s->node)->queue_ns;
 		return;
 	}
 	if (co->now < p->sent_at + (p->pending ? PROBE_LOST_NS : CHECK_NS))
@@ -90,17 +92,17 @@ void co_note_flushed(struct co *co)
 	if (p->pending)
 		p->prompt = 0;
 	p->pending = true;
-	p->node = s->node;
-	p->sent_at = co->effects.probe(co->ctx, p->node);
+	p->path = co_writes_to(co, s->node);
+	p->sent_at = co->effects.probe(co->ctx, s->node);
 }
 
 /* A probe waits behind the writes on a link, but XDP replies without waiting for the daemon. */
 void co_relay_switch_note_pong(struct co *co, uint32_t node)
 {
-	struct co_relay_probe *p = &co->relay.mode.probe;
-	const struct congestion *c = &co->path[node].writes;
+	struct co_relay_probe *p = &co->lane->relay.probe;
+	const struct congestion *c = co_writes_to(co, node);
 
-	if (!p->pending || node != p->node)
+	if (!p->pending || c != p->path)
 		return;
 	p->pending = false;
 	if (co->now < p->sent_at + c->base_ns + c->queue_ns / 4)
@@ -113,24 +115,24 @@ void co_relay_switch_note_pong(struct co *co, uint32_t node)
 static bool are_all_slow(const struct co_shard *sh, uint8_t slots)
 {
 	FOR_BITS (i, slots)
-		if (!congestion_is_slow(&sh->co->path[sh->replica[i].node].writes))
+		if (!congestion_is_slow(co_writes_to(sh->co, sh->replica[i].node)))
 			return false;
 	return true;
 }
 
 static void start_period(struct co *co)
 {
-	struct co_relay_switch *s = &co->relay.mode;
+	struct co_relay_switch *s = &co->lane->relay;
 
 	s->period_at = co->now;
-	s->period_bytes = co->n.write_bytes;
+	s->period_bytes = co->lane->write_bytes;
 	s->samples = s->short_queues = 0;
 }
 
 static void end_period(struct co *co)
 {
-	struct co_relay_switch *s = &co->relay.mode;
-	uint64_t rate = (co->n.write_bytes - s->period_bytes) * NS_MS / (co->now - s->period_at);
+	struct co_relay_switch *s = &co->lane->relay;
+	uint64_t rate = (co->lane->write_bytes - s->period_bytes) * NS_MS / (co->now - s->period_at);
 
 	if (!s->direct_rate) {
 		s->last_rate = rate;
@@ -156,7 +158,7 @@ static void end_period(struct co *co)
 static void compare_rates(const struct co_shard *sh, uint8_t slots)
 {
 	struct co *co = sh->co;
-	struct co_relay_switch *s = &co->relay.mode;
+	struct co_relay_switch *s = &co->lane->relay;
 	uint64_t period_ns = s->direct_rate ? RELAYED_NS : DIRECT_NS;
 
 	FOR_BITS (i, slots)
@@ -181,13 +183,14 @@ static void update_score(struct co_relay_switch *s, uint64_t link_ns)
 
 static void take_sample(const struct co_shard *sh, uint8_t slots)
 {
-	struct co_relay_switch *s = &sh->co->relay.mode;
+	struct co_relay_switch *s = &sh->co->lane->relay;
 	uint64_t queue_ns = common_queue_ns(sh, slots);
 	uint64_t link_ns = sh->co->now < s->own_until
 				   ? queue_ns
 				   : discount_own_cpu(sh->co, s->probe.prompt ? 0 : queue_ns);
 
 	s->has_queue = queue_ns >= SHORT_QUEUE_NS;
+	s->writer = sh->co;
 	s->node = sh->replica[__builtin_ctz(slots)].node;
 	s->queued = has_backlog(sh, slots) ? (uint8_t)min_u64(s->queued + 1, QUEUE_SAMPLES) : 0;
 	s->delayed = link_ns >= LONG_QUEUE_NS ? (uint8_t)min_u64(s->delayed + 1, DELAY_SAMPLES) : 0;
@@ -204,7 +207,7 @@ static void take_sample(const struct co_shard *sh, uint8_t slots)
 bool co_relay_switch_is_on(const struct co_op *op, uint8_t slots)
 {
 	struct co *co = op->sh->co;
-	struct co_relay_switch *s = &co->relay.mode;
+	struct co_relay_switch *s = &co->lane->relay;
 
 	if (co->cfg.relay != CO_RELAY_AUTO)
 		return co->cfg.relay == CO_RELAY_ON;

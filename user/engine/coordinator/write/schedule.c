@@ -11,7 +11,7 @@
 
 static void look_again_at(struct co *co, uint64_t at)
 {
-	co->write_queue.look_at = min_u64(co->write_queue.look_at, at);
+	co->write_queue.user.look_at = min_u64(co->write_queue.user.look_at, at);
 }
 
 static uint32_t next_burst(const struct co_op *op, uint8_t slots, uint32_t unsent)
@@ -21,7 +21,7 @@ static uint32_t next_burst(const struct co_op *op, uint8_t slots, uint32_t unsen
 	if (blocks_fit_any_burst(unsent))
 		return unsent;
 	FOR_BITS (i, slots)
-		bytes = (uint32_t)min_u64(bytes, congestion_burst(&co_flow_path(op, i)->writes));
+		bytes = (uint32_t)min_u64(bytes, congestion_burst(co_flow_congestion(op, i)));
 	return blocks_first(unsent, bytes / XBD_BLOCK_SIZE);
 }
 
@@ -32,26 +32,23 @@ static uint32_t next_burst(const struct co_op *op, uint8_t slots, uint32_t unsen
  */
 static inline bool may_send(const struct co_op *op, uint8_t slot, uint32_t bytes)
 {
-	const struct congestion *c = &co_flow_path(op, slot)->writes;
-	bool begun = op->write.begun >> slot & 1;
-	uint64_t at;
+	struct co_path *p = co_flow_path(op, slot);
+	bool begun = op->write.begun >> slot & 1, is_strict;
 
 	if (!co_flow_has_room(op, slot))
 		return false;
 	if (!bytes)
 		return true;
-	if (congestion_is_strict(c) && (!begun || co_flow_path(op, slot)->bursts))
-		at = congestion_send_at(c, bytes, 0);
-	else
-		at = begun ? c->send_at : congestion_send_at(c, bytes, co_op_bytes(op) - bytes);
-	if (at > op->sh->co->now)
-		look_again_at(op->sh->co, at);
-	return at <= op->sh->co->now;
+	is_strict = congestion_is_strict(window_congestion(&p->writes));
+	if (begun && !(is_strict && p->bursts))
+		return window_may_continue(&p->writes, op->sh->co->now);
+	return window_may_send(&p->writes, op->sh->co->now, bytes,
+			       is_strict ? 0 : co_op_bytes(op) - bytes);
 }
 
 static uint64_t rate_of(const struct co_op *op, uint8_t slot)
 {
-	const struct congestion *c = &co_flow_path(op, slot)->writes;
+	const struct congestion *c = co_flow_congestion(op, slot);
 	/* On a slow link, the round trips of equal paths differ widely from burst to burst. */
 	uint64_t rtt_ns =
 		congestion_is_slow(c) ? op->sh->replica[slot].link.rtt.srtt_ns : c->rtt_ns;
@@ -74,7 +71,7 @@ static uint8_t find_stragglers(const struct co_op *op, uint8_t late)
 		return 0;
 	found = late & co_flow_slow_slots(op->sh);
 	FOR_BITS (i, ready) {
-		const struct congestion *c = &co_flow_path(op, i)->writes;
+		const struct congestion *c = co_flow_congestion(op, i);
 
 		slowest = min_u64(slowest, rate_of(op, i));
 		idle_at = max_u64(idle_at, c->progress_at + min_u64(c->rtt_ns, co->rto_min_ns));
@@ -83,11 +80,11 @@ static uint8_t find_stragglers(const struct co_op *op, uint8_t late)
 	if (idle && co->now < idle_at)
 		look_again_at(co, idle_at);
 	FOR_BITS (i, late) {
-		const struct co_path *p = co_flow_path(op, i);
+		const struct congestion *c = co_flow_congestion(op, i);
 
 		if (!co_flow_has_room(op, i) || rate_of(op, i) < slowest / STRAGGLER_RATIO ||
-		    (idle && co->now >= idle_at && !p->bursts &&
-		     p->writes.in_flight + co_op_bytes(op) > p->writes.window))
+		    (idle && co->now >= idle_at && !co_flow_path(op, i)->bursts &&
+		     c->in_flight + co_op_bytes(op) > c->window))
 			found |= bit8(i);
 	}
 	return found;
@@ -181,7 +178,7 @@ static void send_backlogs(struct co *co, bool any)
 /* In order within a shard. Other shards may have other nodes, and go ahead. */
 static void send_queue(struct co *co)
 {
-	uint64_t pass = ++co->write_queue.pass;
+	uint64_t pass = co->write_queue.user.pass;
 	uint32_t blocked = 0;
 
 	LIST_FOR_EACH_SAFE (struct co_op, op, &co->write_queue.ops, queue) {
@@ -207,10 +204,11 @@ void co_schedule_write(struct co_op *op)
 
 void co_schedule_tick(struct co *co)
 {
-	while (co->write_queue.look_at <= co->now) {
-		co->write_queue.look_at = UINT64_MAX;
+	while (co->write_queue.user.look_at <= co->now) {
+		window_begin_pass(&co->write_queue.user);
 		send_backlogs(co, false);
 		send_queue(co);
 		send_backlogs(co, true);
+		window_end_pass(&co->write_queue.user);
 	}
 }

@@ -71,6 +71,7 @@ int volume_make_coordinator(struct volume *vol)
 		.relay = (enum co_relay_mode)conf->relay,
 		.ackagg = net_ackagg_table(vol->net),
 		.lane = vol->member.lane->shared,
+		.pages = vol->hub->is_for_many ? &system_pages : NULL,
 		.yields = a->maintenance,
 		.yields_at_first = a->yields_at_first,
 		.only_checks = a->only_checks,

@@ -47,6 +47,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/pages.h"
 #include "engine/coordinator/lane.h"
 #include "engine/coordinator/request.h"
 #include "engine/core/codec.h"
@@ -194,6 +195,9 @@ struct co_config {
 	/* Borrowed: what it shares with other volumes (lane.h). NULL = nothing; a node's number in
 	 * that table is then its index. */
 	struct co_lane *lane;
+	/* With them it returns most of its memory when idle, and forgets its versions. May be NULL.
+	 */
+	const struct page_ops *pages;
 };
 
 /* Counters: X(name, text) */

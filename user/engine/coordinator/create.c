@@ -6,6 +6,7 @@
 #include "engine/coordinator/read/fetch.h"
 #include "engine/coordinator/recovery/epoch.h"
 #include "engine/coordinator/recovery/members.h"
+#include "engine/coordinator/state/memory.h"
 #include "engine/coordinator/state/versions.h"
 #include "engine/coordinator/write/ackagg.h"
 
@@ -93,6 +94,7 @@ static int create_area(struct co_shard *sh)
 	a.at = sh->area + (XBD_BLOCK_SIZE - (uintptr_t)sh->area % XBD_BLOCK_SIZE);
 	a.bytes = 0;
 	divide_area(sh, &a);
+	co_discard(sh->co, sh->area, a.bytes + XBD_BLOCK_SIZE);
 	return 0;
 }
 
@@ -231,6 +233,18 @@ static int create_runs(struct co *co)
 	return 0;
 }
 
+/* calloc() writes to all that it takes from the heap. */
+static void discard_empty_tables(struct co *co)
+{
+	co_discard(co, co->batch, sizeof(co->batch));
+	co_discard(co, co->shards, co->shards_room * sizeof(*co->shards));
+	co_discard(co, co->index, XBD_SHARDS_MAX * sizeof(*co->index));
+	co_discard(co, co->fill, co->fill ? sizeof(*co->fill) : 0);
+	co_discard(co, co->operations.all, co->cfg.ops_max * sizeof(*co->operations.all));
+	co_discard(co, co->versions.bucket,
+		   sizeof(struct co_region_versions *) << VERSIONS_HASH_BITS);
+}
+
 static int create_tables(struct co *co)
 {
 	const struct co_config *cfg = &co->cfg;
@@ -246,6 +260,7 @@ static int create_tables(struct co *co)
 	if (!co->shards || !co->index || (co->effects.next_cut && !co->fill) ||
 	    create_operations(co) || create_versions(co) || create_reads(co) || create_runs(co))
 		return -ENOMEM;
+	discard_empty_tables(co);
 	co->mem_bytes +=
 		cfg->nshards * sizeof(*co->shards) + cfg->ops_max * sizeof(*co->operations.all);
 	for (uint32_t i = 0; i < cfg->nshards; i++) {

@@ -12,7 +12,7 @@ coordinator_src = files(
     'compare.c', 'resync/check.c', 'resync/version.c',
     'standby/handover.c', 'standby/reach.c', 'standby/watch.c', 'standby/written.c',
     'state/acked.c', 'state/admission.c',
-    'state/content.c', 'state/cuts.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/lane.c', 'state/link.c',
+    'state/content.c', 'state/cuts.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/lane.c', 'state/link.c', 'state/memory.c',
     'state/headroom.c', 'state/operation.c', 'state/replica.c', 'state/reserve.c', 'state/slots.c',
     'state/torn.c', 'state/versions.c',
     'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/schedule.c', 'write/send.c',

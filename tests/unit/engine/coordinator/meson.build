@@ -16,3 +16,9 @@ test('coordinator-client-clock',
     executable('test_coordinator_client_clock', 'test_client_clock.c', link_with: coordinator_world,
         dependencies: [open_volume, dep_cmocka]),
     suite: 'unit')
+if not sanitized
+    test('coordinator-memory',
+        executable('test_coordinator_memory', 'test_memory.c', link_with: coordinator_world,
+            dependencies: [coordinator, io, dep_cmocka]),
+        env: {'MALLOC_PERTURB_': '0'}, suite: 'unit')
+endif

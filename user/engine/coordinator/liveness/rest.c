@@ -2,6 +2,7 @@
 #include "engine/coordinator/liveness/rest.h"
 
 #include "engine/coordinator/state/awake.h"
+#include "engine/coordinator/state/memory.h"
 #include "engine/coordinator/state/slots.h"
 
 #define LATE_MS	 2000u		/* a store that does not answer is asked ten times a second */
@@ -104,6 +105,9 @@ void co_rest_choose(struct co *co)
 		co_disturb(co); /* look again when it may have ended */
 	else if (!r->since)
 		r->since = co->now;
+	else if (co->now - r->since >=
+		 co->rest_every_ns) /* not between a guest's periodic writes */
+		co_memory_release(co);
 	r->asked = co_rests(co);
 }
 

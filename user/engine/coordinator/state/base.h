@@ -61,7 +61,8 @@ struct co_fetches {
 	uint8_t *buffers;
 	struct co_hint hint[HINTS_MAX];
 	uint32_t ninherited;
-	struct co_inherited inherited[]; /* a direct-mapped cache */
+	/* A direct-mapped cache. No entry crosses a page, which may be discarded. */
+	_Alignas(sizeof(struct co_inherited)) struct co_inherited inherited[];
 };
 
 struct co_copier;

@@ -3,7 +3,14 @@
 
 #include <string.h>
 
+#include "engine/coordinator/state/memory.h"
 #include "engine/coordinator/state/versions.h"
+
+static void clear_bitmap(const struct co_shard *sh, uint64_t *map)
+{
+	memset(map, 0, BITMAP_BYTES(sh->nregions));
+	co_discard(sh->co, map, BITMAP_BYTES(sh->nregions));
+}
 
 void co_content_clear(struct co_shard *sh)
 {
@@ -12,9 +19,9 @@ void co_content_clear(struct co_shard *sh)
 	co_versions_clear(sh);
 	if (!c->used)
 		return;
-	memset(c->known, 0, BITMAP_BYTES(sh->nregions));
-	memset(c->written, 0, BITMAP_BYTES(sh->nregions));
-	memset(c->empty, 0, BITMAP_BYTES(sh->nregions));
+	clear_bitmap(sh, c->known);
+	clear_bitmap(sh, c->written);
+	clear_bitmap(sh, c->empty);
 	c->used = false;
 }
 

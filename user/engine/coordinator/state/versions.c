@@ -2,6 +2,7 @@
 #include "engine/coordinator/state/versions.h"
 
 #include "engine/coordinator/state/dirty.h"
+#include "engine/coordinator/state/memory.h"
 #include "engine/coordinator/state/slots.h"
 
 #define SHARD_KEYS (XBD_BLOCKS_END / XBD_REGION_BLOCKS)
@@ -51,6 +52,21 @@ static void evict(struct co *co, struct co_region_versions *e)
 	/* The lists of a comparison in progress may be older than the versions that are dropped. */
 	if (sh->resync.njobs && !co_is_resolving(sh) && XBD_RULE(F3_OVERTAKEN))
 		co_repairs_note_change(sh, find_region(sh, e), find_region(sh, e));
+}
+
+void co_versions_forget_all(struct co *co)
+{
+	struct co_versions *t = &co->versions;
+
+	for (uint32_t i = 0; i < t->touched; i++)
+		if (is_only_record(co, &t->entry[i]))
+			return;
+	for (uint32_t i = 0; i < t->touched; i++)
+		*co_versions_bucket(co, t->entry[i].key) = NULL;
+	co_discard(co, t->bucket, sizeof(struct co_region_versions *) << VERSIONS_HASH_BITS);
+	co_discard(co, t->entry, t->touched * sizeof(*t->entry));
+	co_discard(co, t->version, (size_t)t->touched * XBD_REGION_BLOCKS * sizeof(*t->version));
+	t->touched = t->oldest = 0;
 }
 
 static uint32_t take_oldest(struct co *co)

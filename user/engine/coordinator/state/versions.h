@@ -27,6 +27,8 @@ struct co_region_versions {
 struct co_region_versions *co_versions_add(struct co_shard *sh, uint32_t region);
 /* No entry matches the shard any more. */
 void co_versions_clear(struct co_shard *sh);
+/* As if all entries were replaced, unless an opening needs one. No job is in use. */
+void co_versions_forget_all(struct co *co);
 /* The voters that need no repair in the region: they hold what the opening has chosen. */
 uint8_t co_versions_resolved_voters(const struct co_shard *sh, uint32_t region);
 

@@ -37,6 +37,7 @@ PREREQUISITES = {
 # For the time that --minutes leaves: the command, which ends with its option for the first seed, and seeds per CPU.
 FRESH_SEEDS = {
     "fresh seeds, simulator": (["tests/sim/sim", "--seed-start"], 750),
+    "fresh seeds, simulator, shared windows": (["tests/sim/sim", "--scenario", "lane", "--seed-start"], 100),
     "fresh seeds, control plane simulator": (["tests/control/sim", "--first"], 50),
     "fresh seeds, control plane simulator, mirror": (["tests/control/sim", "--with", "mirror", "--first"], 50),
 }

@@ -8,6 +8,7 @@
 #include "scrub.h"
 #include "startup.h"
 #include "invariants.h"
+#include "lanes.h"
 #include "mishap.h"
 #include "mstore.h"
 #include "nbdc.h"
@@ -130,11 +131,12 @@ static const struct co_effects cohost_ops = {.send = on_send,
 					     .locate = on_locate,
 					     .crypt = cohost_crypt,
 					     .note_loss = fabric_note_loss,
-					     .note_load = fabric_note_load};
+					     .note_load = fabric_note_load,
+					     .wake = lanes_wake};
 
 static struct host *free_address(struct sim *s)
 {
-	uint32_t first = prng_below(&s->fault, COS_MAX);
+	uint32_t first = s->lanes ? 0 : prng_below(&s->fault, COS_MAX); /* volumes should meet */
 
 	for (uint32_t i = 0; i < COS_MAX; i++) {
 		struct host *h = &s->host[HOST_CO0 + (first + i) % COS_MAX];
@@ -197,6 +199,8 @@ static struct xbd_ackagg_op *fold_table(struct host *h)
 
 	if (!h->sim->opt.fold)
 		return NULL;
+	if (h->sim->lanes)
+		return lanes_table(h);
 	if (!*t)
 		*t = calloc(XBD_ACKAGG_SLOTS, sizeof(**t));
 	XBD_ASSERT(*t);
@@ -241,10 +245,14 @@ static uint64_t make_coordinator(struct host *h)
 	h->served_at = 0;
 	h->missing = s->missing;
 	startup_begin();
+	cfg.lane = s->lanes ? lanes_find(h) : NULL;
+	cfg.pages = s->lanes ? &lanes_pages : NULL;
 	effects.next_cut = s->history ? books_next_cut : NULL;
 	h->co = co_new(&cfg, &effects, h);
 	startup_end();
 	XBD_ASSERT(h->co);
+	for (uint32_t i = 0; s->lanes && i < NODES_MAX; i++)
+		co_set_peer(h->co, i, lanes_peer(h, i), lanes_peer(h, i));
 	books_start(h);
 	relay_tell_addresses(h);
 	TRACE(s, "co %u starts on host %u", h->inst, h->id);
@@ -306,13 +314,17 @@ void cohost_packet(struct host *h, uint8_t from, const struct xbd_msg *m)
 bool cohost_folds(struct host *h, uint8_t from, const struct xbd_msg *m)
 {
 	struct xbd_ackagg_sender *sender = &h->sender[from];
+	struct xbd_ackagg_op *table = h->sim->fold[h->id];
 
 	if (!h->sim->opt.fold || m->h.type != XBD_T_ACK || h->sim->opt.local >> from & 1 ||
 	    !prng_permille(&h->sim->net, h->sim->opt.fold))
 		return false;
 	sender->node = cohost_node_number(h, from);
-	if (!xbd_ackagg_record_packet(h->sim->fold[h->id], sender, &m->h, m->body, m->body_len,
-				      host_now(h)))
+	if (h->sim->lanes) {
+		sender = lanes_sender(h, sender->node);
+		table = lanes_table(h);
+	}
+	if (!xbd_ackagg_record_packet(table, sender, &m->h, m->body, m->body_len, host_now(h)))
 		return true;
 	/* noted, and then no room in the socket: the table has to be enough */
 	return h->sim->faulty && prng_permille(&h->sim->net, h->sim->opt.fold_lost);

@@ -17,6 +17,7 @@
 #include "engine/coordinator/write/write.h"
 #include "invariants.h"
 #include "frontend.h"
+#include "lanes.h"
 
 /* The linker puts this between ack.c, where a write is completed, and the coordinator's own. */
 void __wrap_co_finish(struct co *co, struct co_req *req, int res);
@@ -225,7 +226,10 @@ void coordinators_check_promise(const struct host *node, const struct xbd_send *
 
 void coordinators_check(struct sim *s)
 {
-	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
+	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++) {
 		if (s->host[i].alive && !s->blind)
 			check_coordinator(&s->host[i]);
+		if (s->host[i].alive && s->lanes)
+			lanes_check(&s->host[i]);
+	}
 }

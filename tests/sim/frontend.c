@@ -9,23 +9,25 @@
 #include "base/minmax.h"
 #include "engine/coordinator/state/state.h"
 #include "engine/health/diagnose.h"
+#include "lanes.h"
 
 #define POOL_BYTES	 (48u << 20)
 #define SMALL_POOL_BYTES (2u << 20)
+#define CACHED		 (COS_MAX * LANE_VOLUMES_MAX)
 
 /* Memory is kept from seed to seed: page faults would cost more than the rest. */
 static struct {
 	void *at;
 	bool used;
-} cache[COS_MAX];
+} cache[CACHED];
 
 static void *reserve_pages(size_t bytes)
 {
 	unsigned i = 0;
 
-	while (cache[i].used)
+	while (i < CACHED && cache[i].used)
 		i++;
-	XBD_ASSERT(i < COS_MAX && bytes <= 2 * POOL_BYTES);
+	XBD_ASSERT(i < CACHED && bytes <= 2 * POOL_BYTES);
 	if (!cache[i].at)
 		cache[i].at = aligned_alloc(XBD_BLOCK_SIZE, 2 * POOL_BYTES);
 	cache[i].used = true;
@@ -44,7 +46,7 @@ static void discard_pages(void *at, size_t bytes)
 
 static void release_pages(void *at, size_t bytes)
 {
-	for (unsigned i = 0; i < COS_MAX; i++)
+	for (unsigned i = 0; i < CACHED; i++)
 		cache[i].used &= cache[i].at != at;
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "ablate.h"
+#include "lanes.h"
 #include "play.h"
 #include "sim.h"
 
@@ -45,11 +46,27 @@ static double seconds(void)
 	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
 }
 
-static void make_options(const struct cli *c, uint64_t seed, struct options *o)
+static void set_options(const struct cli *c, struct options *o)
 {
-	options_draw(o, seed, c->sc);
 	for (unsigned i = 0; i < c->nset; i++)
 		options_set(o, c->set[i]);
+}
+
+/* *o: the options of the seed, or of its first volume. */
+static bool run_seed(const struct cli *c, struct sim *s, uint64_t seed, struct options *o)
+{
+	static struct lanes_config cfg;
+
+	if (c->sc != SC_lane) {
+		options_draw(o, seed, c->sc);
+		set_options(c, o);
+		return sim_run(s, seed, c->sc, o);
+	}
+	lanes_draw(&cfg, seed);
+	for (unsigned i = 0; i < cfg.volumes; i++)
+		set_options(c, &cfg.opt[i]);
+	*o = cfg.opt[0];
+	return lanes_run(s, seed, &cfg);
 }
 
 static void add_totals(struct totals *a, const struct totals *b)
@@ -91,9 +108,8 @@ static void run_job(const struct cli *c, unsigned job, struct result *r)
 			break;
 		/* Filling memory exposes uninitialized reads, but doubles the time of a seed. */
 		mallopt(M_PERTURB, (c->start + i) % 8 ? 0 : 0x5a);
-		make_options(c, c->start + i, &o);
 		r->seeds++;
-		if (!sim_run(s, c->start + i, c->sc, &o)) {
+		if (!run_seed(c, s, c->start + i, &o)) {
 			if (!r->violations++) {
 				r->first_seed = c->start + i;
 				memcpy(r->first_why, s->why, sizeof(r->first_why));
@@ -209,6 +225,8 @@ static int run_seeds(const struct cli *c)
 	if (r.t.destroyed)
 		printf("versions destroyed %lu, placeholders %lu\n", (unsigned long)r.t.destroyed,
 		       (unsigned long)r.t.placeholders);
+	if (r.t.wakes)
+		printf("wake-ups by shared windows %lu\n", (unsigned long)r.t.wakes);
 	ok = check_latency(c, &r.latency);
 	if (c->sc == SC_pair) {
 		printf("witness changes %lu, joint records repeated %lu\n",
@@ -246,7 +264,7 @@ static void take_sets(struct cli *c, char *rest)
 	struct options probe = {0};
 
 	c->nset = c->sc == SC_history ? 6 : sizeof(later) / sizeof(later[0]);
-	if (c->sc == SC_erratic)
+	if (c->sc == SC_erratic || c->sc == SC_lane)
 		c->nset = 0;
 	memcpy(c->set, later, sizeof(later));
 	for (char *save, *w = strtok_r(rest, " \t\n", &save); w;

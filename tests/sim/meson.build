@@ -10,7 +10,8 @@ lib_store_renamed = static_library('store_renamed', store_src, '../unit/engine/s
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c',
     'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'damage.c', 'destroy.c', 'event.c',
     'erratic.c', 'erratic_tail.c', 'fabric.c', 'faults.c', 'fdisk.c',
-    'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
+    'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'lanes.c', 'lanes_check.c',
+    'latency.c', 'lines.c', 'links.c',
     'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c',
     'ondisk.c', 'options.c', 'options_text.c',
     'pairs.c', 'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c',
@@ -34,6 +35,11 @@ test('invariants', executable('test_invariants', 'test_invariants.c', dependenci
 if not sanitized
     test('simulator, volumes share links',
         executable('test_links', 'test_links.c', dependencies: [simulator, dep_cmocka]), suite: 'sim', timeout: 300)
+    test('simulator, volumes share windows',
+        executable('test_lanes', 'test_lanes.c', dependencies: [simulator, dep_cmocka]), suite: 'sim', timeout: 300)
+    # The sanitizers do not follow its changes of stack.
+    test('simulator, volumes share windows, fresh seeds', by_length,
+        args: [files('fresh_seeds.sh'), sim, '100|3000', '--scenario', 'lane'], suite: 'sim', timeout: 900)
     foreach name, what : {'sick_disks': 'sick disks and far replicas', 'partitions': 'lasting partitions',
             'paths': 'paths that fail', 'slow_paths': 'slow paths', 'slow_members': 'slow members',
             'quiet': 'quiet volumes'}

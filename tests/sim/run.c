@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "invariants.h"
+#include "lanes.h"
 #include "mishap.h"
 #include "frontend.h"
 #include "rstore.h"
@@ -38,6 +39,8 @@ void sim_trace(const struct sim *s, const char *fmt, ...)
 	va_list ap;
 
 	printf("%12.6f ", (double)s->now / 1e9);
+	if (s->lanes)
+		printf("volume %u: ", s->volume);
 	va_start(ap, fmt);
 	vprintf(fmt, ap);
 	va_end(ap);
@@ -135,6 +138,8 @@ static void set_up(struct sim *s)
 		host_init(s, i);
 	slower_apply(s);
 	network_init(s);
+	if (s->lanes)
+		lanes_join(s);
 	host_answer_init(s);
 	mtu_init(s);
 	fabric_init(s);
@@ -277,6 +282,8 @@ void sim_next(struct sim *s)
 {
 	struct event ev;
 
+	if (s->lanes)
+		lanes_wait(s);
 	if (!host_due(s, &ev)) {
 		if (!calendar_pop(&s->cal, &ev))
 			sim_fail(s, "nothing happens any more");

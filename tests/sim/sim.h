@@ -74,6 +74,7 @@ struct play;
 	X(rollbacks, "rollbacks")                                                                  \
 	X(flattenings, "bases dropped")                                                            \
 	X(clones, "clones")                                                                        \
+	X(wakes, "wake-ups by shared windows") \
 	X(nbd, "NBD commands")
 
 struct totals {
@@ -81,6 +82,12 @@ struct totals {
 	SIM_TOTALS(X)
 #undef X
 	struct erratic_totals erratic;
+};
+
+/* lanes_check.c */
+struct window_wait {
+	uint64_t since, progress_at;
+	uint32_t inst;
 };
 
 struct host {
@@ -132,6 +139,7 @@ struct host {
 	uint64_t served_at;
 	struct xbd_ackagg_sender sender[HOSTS_MAX];
 	struct host_paths paths;
+	struct window_wait waits[2][NODES_MAX + 1];
 };
 
 struct recorded {
@@ -238,6 +246,8 @@ struct sim {
 	struct destroyed destroyed;
 	struct history *history; /* NULL without opt.history */
 	struct play *play;	 /* a script is played: nothing is left to chance */
+	struct lanes *lanes; /* NULL = its coordinators share nothing */
+	unsigned volume; /* ... its number there */
 	jmp_buf failed;
 	char why[512];
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "lanes.h"
 #include "mishap.h"
 #include "snapshots.h"
 #include "engine/core/run.h"
@@ -71,13 +72,15 @@ static void on_look_up(void *ctx)
 uint16_t viewers_open(struct host *h, const struct snapshot *snap, const struct snapshot *older)
 {
 	struct sim *s = h->sim;
-	struct view_effects effects = {.send = on_send, .look_up = on_look_up};
+	struct view_effects effects = {.send = on_send, .look_up = on_look_up, .wake = lanes_wake};
+	struct co_lane *lane = s->lanes && h->id != HOST_READER ? lanes_find(h) : NULL;
 	struct plan p = {.cfg.seed = prng_next(&s->history->prng)};
 	uint16_t index;
 
 	if (s->opt.encrypt && h->id == HOST_READER)
 		effects.decrypt = on_decrypt;
 	p.cfg.snapshot = p.layer;
+	p.cfg.all_reads = lane ? co_lane_all_reads(lane) : NULL;
 	p.cfg.cache_regions = 1 + (uint32_t)(p.cfg.seed % 4);
 	p.cfg.nvolumes = 1 + s->history->is_clone;
 	for (unsigned i = 0; i < p.cfg.nvolumes; i++)
@@ -88,8 +91,11 @@ uint16_t viewers_open(struct host *h, const struct snapshot *snap, const struct 
 	XBD_ASSERT(!h->view);
 	h->view = view_new(&p.cfg, &effects, h);
 	XBD_ASSERT(h->view);
-	for (uint32_t node = 0; node < HOST_WITNESS; node++)
+	for (uint32_t node = 0; node < HOST_WITNESS; node++) {
 		view_set_local(h->view, node, s->opt.local >> node & 1);
+		if (lane)
+			view_set_window(h->view, node, co_lane_reads(lane, lanes_peer(h, node)));
+	}
 	return index;
 }
 

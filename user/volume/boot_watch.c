@@ -2,7 +2,7 @@
 /* Polls for the replies of mirrors' other sites: etcd does not report changes of intents. */
 #include "control/query/mirror_boot.h"
 #include "sys/io/clock.h"
-#include "volume/record_thread.h"
+#include "volume/record_shared.h"
 
 #define POLL_MS	      500
 #define MANAGER_POLLS 3u /* between looks at the locks */

@@ -69,7 +69,7 @@ int volume_open_snapshot(struct volume *vol);
 const char *volume_name_older(void *ctx, uint32_t older);
 json_t *volume_describe_snapshot(void *ctx, const json_t *req);
 
-/* standby.c */
+/* standby_query.c */
 /* Abandons a look-up that is pending. */
 void volume_drop_query(struct volume *vol);
 

@@ -9,7 +9,7 @@
 #include "control/meta/follow.h"
 #include "control/meta/snapshot.h"
 #include "sys/io/clock.h"
-#include "volume/record_thread.h"
+#include "volume/record_shared.h"
 
 #define SAVE_MS 50 /* for copies in one round: each takes an fsync, and requests may wait */
 

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The thread of a hub's record watches: each round waits for news, and serves all volumes. */
 #include <poll.h>
-#include <string.h>
 #include <sys/eventfd.h>
 
 #include "base/minmax.h"
 #include "control/meta/follow.h"
 #include "sys/io/clock.h"
-#include "volume/record_thread.h"
+#include "volume/record_shared.h"
 
 #define READ_EVERY_MS  1000u
 #define WATCH_PAUSE_MS 250u /* between two changes that a server reports */
@@ -21,21 +20,6 @@ struct pace {
 	bool has_stale_copies;
 	unsigned failures;
 };
-
-int record_list_versions(struct record_thread *t, const char *kind, json_t **versions)
-{
-	const char *first = NULL, *last = NULL;
-
-	XBD_ASSERT(!list_is_empty(&t->watches));
-	FOR_WATCHES(w, t)
-	{
-		if (!first || strcmp(w->name, first) < 0)
-			first = w->name;
-		if (!last || strcmp(w->name, last) > 0)
-			last = w->name;
-	}
-	return meta_list_versions(t->meta, kind, first, last, versions);
-}
 
 /* Takes over what the loop has changed. False = the thread ends. */
 static bool begin_round(struct record_thread *t, struct pace *p)
@@ -88,8 +72,10 @@ static int await_news(struct record_thread *t, struct pace *p)
 {
 	const struct meta_options o = {.etcd = &t->conf.etcd, .stop_fd = &t->stop_fd};
 	int err = t->meta ? 0 : meta_open_with(&t->meta, t->conf.meta, &o, NULL, 0);
-	int news = err ?: relay_write_answers(t) ?: meta_await_news(t->meta, choose_wait(t, p), t->wake_fd);
+	int news;
 
+	err = err ?: relay_write_answers(t);
+	news = err ?: meta_await_news(t->meta, choose_wait(t, p), t->wake_fd);
 	/* etcd may come back from a backup, with the same versions for other texts. */
 	p->owed |= news < 0 ? META_CHANGED | META_RELAYED | META_RENEWED : news;
 	return news < 0 ? news : 0;

@@ -5,26 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "sys/io/clock.h"
 #include "sys/io/loop_request.h"
 #include "sys/io/thread.h"
-#include "volume/record_thread.h"
+#include "volume/record_shared.h"
 
 #define END_NS	    NS_S
 #define STACK_BYTES (512u << 10)
-
-void record_watch_post(struct record_watch *w)
-{
-	struct record_thread *t = w->thread;
-
-	if (w->has_stopped || list_is_linked(&w->news_link))
-		return;
-	if (list_is_empty(&t->news))
-		(void)eventfd_write(t->news_fd, 1);
-	list_append(&t->news, &w->news_link);
-}
 
 static void deliver_nodes(struct record_watch *w)
 {
@@ -95,34 +83,6 @@ static void deliver_news(void *thread)
 	(void)eventfd_read(t->news_fd, &count);
 	while (deliver_next(t))
 		;
-}
-
-void record_watch_free(struct record_watch *w)
-{
-	XBD_ASSERT(!list_is_linked(&w->news_link));
-	list_remove(&w->link);
-	volume_plan_delete(w->grown);
-	json_decref(w->asked.request);
-	json_decref(w->answer);
-	free(w->nodes);
-	free(w->text);
-	free(w);
-}
-
-void record_thread_release(struct record_thread *t)
-{
-	const int fds[] = {t->news_fd, t->wake_fd, t->stop_fd};
-
-	if (__atomic_sub_fetch(&t->users, 1, __ATOMIC_ACQ_REL))
-		return;
-	LIST_FOR_EACH_SAFE (struct record_watch, w, &t->watches, link)
-		record_watch_free(w);
-	for (size_t i = 0; i < sizeof(fds) / sizeof(*fds); i++)
-		if (fds[i] >= 0)
-			close(fds[i]);
-	pthread_mutex_destroy(&t->mutex);
-	free(t->all);
-	free(t);
 }
 
 static int start_thread(struct record_thread *t)

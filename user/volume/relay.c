@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "control/meta/follow.h"
 #include "sys/io/clock.h"
-#include "volume/record_thread.h"
+#include "volume/record_shared.h"
 
 #define WAIT_MS 5000 /* for the loop: a program that uses the library may turn it seldom */
 

@@ -205,14 +205,6 @@ static int reopen_with(struct volume *vol, struct standby_query *q)
 	return err;
 }
 
-void volume_drop_query(struct volume *vol)
-{
-	if (vol->standby.query)
-		loop_call_free(&vol->standby.query->call);
-	vol->standby.query = NULL;
-	vol->handover.is_paused = false;
-}
-
 static bool is_querying(const struct volume *vol, enum standby_query_kind kind)
 {
 	return vol->standby.query && vol->standby.query->kind == kind;

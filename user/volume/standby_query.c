@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "control/query/revision.h"
+#include "volume/private.h"
 
 static void keep_note(void *query, const char *text)
 {
@@ -111,4 +112,12 @@ struct standby_query *standby_query_start(struct volume *vol, enum standby_query
 		return q;
 	free(q);
 	return NULL;
+}
+
+void volume_drop_query(struct volume *vol)
+{
+	if (vol->standby.query)
+		loop_call_free(&vol->standby.query->call);
+	vol->standby.query = NULL;
+	vol->handover.is_paused = false;
 }

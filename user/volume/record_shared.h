@@ -8,8 +8,8 @@
  *   relay           requests of commands on other hosts
  *   boot_watch      replies of a mirror's other site
  */
-#ifndef XBD_VOLUME_RECORD_THREAD_H
-#define XBD_VOLUME_RECORD_THREAD_H
+#ifndef XBD_VOLUME_RECORD_SHARED_H
+#define XBD_VOLUME_RECORD_SHARED_H
 
 #include <pthread.h>
 
@@ -108,17 +108,16 @@ static inline bool record_is_outage(int err)
 	return err == META_EUNREACHABLE || err == -ECANCELED;
 }
 
-/* record_watch.c */
 /* With the mutex: the loop should look at this watch. */
 void record_watch_post(struct record_watch *w);
 /* Once it is in no list of news. */
 void record_watch_free(struct record_watch *w);
 void record_thread_release(struct record_thread *t);
+/* As meta_list_versions, for the names of all watches. */
+int record_list_versions(struct record_thread *t, const char *kind, json_t **versions);
 
 /* record_thread.c */
 void *record_thread_run(void *thread);
-/* As meta_list_versions, for the names of all watches. */
-int record_list_versions(struct record_thread *t, const char *kind, json_t **versions);
 
 /* record_read.c */
 int record_read_changes(struct record_thread *t);

@@ -12,6 +12,8 @@ static const uint64_t offsets[BLOCKS] = {0, 900u << 10, 128u << 20};
 
 struct client {
 	struct command *command;
+	struct client *next; /* of those that are connected */
+	struct loop_task *volume_task;
 	struct blk *blk;
 	struct blk_channel channel;
 	struct blk_request request;
@@ -24,6 +26,7 @@ struct client {
 };
 
 static PER_SEED uint64_t last_value;
+static PER_SEED struct client *connected;
 
 struct command *client_start(unsigned host, struct model_volume *v, struct model_snapshot *snapshot,
 			     const char *options)
@@ -43,6 +46,9 @@ struct command *client_start(unsigned host, struct model_volume *v, struct model
 void client_add_round(struct command *c)
 {
 	c->rounds_wanted = c->rounds_done + 1;
+	for (struct client *k = connected; k; k = k->next)
+		if (k->command == c && is_running(c))
+			loop_task_wake(k->volume_task);
 	if (c->is_connected)
 		task_wake(c->process->main, world.now);
 }
@@ -174,6 +180,7 @@ static int create(void *state, const struct frontend_args *args)
 	struct client *k = state;
 
 	k->command = self->command;
+	k->volume_task = args->task;
 	k->blk = args->conf && !self->command->port ? args->blk : NULL;
 	return 0;
 }
@@ -193,6 +200,8 @@ static void accept_client(void *state, char *uri, size_t size)
 		return;
 	blk_channel_open(&k->channel, k->blk, &ops, NULL, k);
 	k->is_open = k->command->is_connected = true;
+	k->next = connected;
+	connected = k;
 }
 
 static bool drain(void *state)
@@ -205,10 +214,14 @@ static bool drain(void *state)
 
 static void destroy(void *state)
 {
-	struct client *k = state;
+	struct client *k = state, **at = &connected;
 
-	if (k->is_open)
-		blk_channel_close(&k->channel);
+	if (!k->is_open)
+		return;
+	blk_channel_close(&k->channel);
+	while (*at != k)
+		at = &(*at)->next;
+	*at = k->next;
 }
 
 static unsigned count_clients(const void *state)

@@ -7,6 +7,12 @@ static struct port *port_of(const void *state)
 	return *(struct port *const *)state;
 }
 
+void port_wake(struct port *p)
+{
+	loop_task_wake(p->volume_task);
+	task_wake(p->export->process->main, world.now);
+}
+
 static void complete(struct blk_request *request)
 {
 	struct port *p = container_of(request, struct port, request);
@@ -49,8 +55,10 @@ static int create(void *state, const struct frontend_args *args)
 {
 	struct port *p = *(struct port **)state = args->conf ? self->command->port : NULL;
 
-	if (p)
+	if (p) {
 		p->blk = args->blk;
+		p->volume_task = args->task;
+	}
 	return 0;
 }
 
@@ -81,8 +89,10 @@ static void destroy(void *state)
 
 	if (p && p->is_open)
 		blk_channel_close(&p->channel);
-	if (p)
+	if (p) {
 		p->accepts = p->is_open = false;
+		p->volume_task = NULL;
+	}
 }
 
 static unsigned count_clients(const void *state)

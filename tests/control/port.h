@@ -8,11 +8,12 @@
 
 #define WORDS (XBD_BLOCK_SIZE / sizeof(uint64_t))
 
-/* The client sets is_wanted or is_queued, and wakes the export. */
+/* The client sets is_wanted or is_queued, and calls port_wake. */
 struct port {
 	struct command *export;
 	const char *name;
 	struct task *user;
+	struct loop_task *volume_task; /* NULL = the export has no open volume */
 	struct blk *blk;
 	struct blk_channel channel;
 	struct blk_request request;
@@ -21,5 +22,7 @@ struct port {
 	uint64_t served_since; /* on this connection; 0 = not yet */
 	uint64_t data[WORDS];
 };
+
+void port_wake(struct port *p);
 
 #endif

@@ -175,7 +175,7 @@ static void submit(struct port *p, enum blk_op op, uint64_t block)
 		p->request = (struct blk_request){op, 0, block * XBD_BLOCK_SIZE, sizeof(p->data),
 						  &p->iov};
 	p->is_queued = true;
-	task_wake(p->export->process->main, world.now);
+	port_wake(p);
 }
 
 static void write_all(struct port *p, const char *kind)

@@ -60,7 +60,7 @@ static bool await_export(struct port *p)
 	uint64_t begin = world.now, calm = world.now;
 
 	p->user = task_current();
-	task_wake(p->export->process->main, world.now);
+	port_wake(p);
 	while (p->is_busy || p->is_queued || p->is_wanted != p->is_open) {
 		if (!is_running(p->export) || (!p->accepts && !p->is_busy))
 			return false;

@@ -13,7 +13,7 @@ static bool await_port(struct port *p)
 
 	p->is_wanted = true;
 	p->user = task_current();
-	task_wake(p->export->process->main, world.now);
+	port_wake(p);
 	while (p->is_busy || p->is_queued || p->is_wanted != p->is_open) {
 		if (!is_running(p->export) || world.now > begin + PATIENCE_NS)
 			return false;

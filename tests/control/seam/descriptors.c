@@ -249,6 +249,7 @@ STUB(int, listen, 0, int fd, int backlog)
 STUB(int, setsockopt, 0, int fd, int level, int name, const void *value, socklen_t len)
 STUB(int, getrlimit64, (out->rlim_cur = RLIM64_INFINITY, 0), __rlimit_resource_t kind,
      struct rlimit64 *out)
+STUB(int, setrlimit64, 0, __rlimit_resource_t kind, const struct rlimit64 *limit)
 STUB(int, eventfd, descriptor_new(self, FD_EVENT)->fd, unsigned count, int flags)
 STUB(int, eventfd_read, -(read(fd, value, sizeof(*value)) < 0), int fd, eventfd_t *value)
 STUB(int, eventfd_write, -(write(fd, &value, sizeof(value)) < 0), int fd, eventfd_t value)

@@ -269,6 +269,11 @@ static void finish_export(struct worker_volume *v)
 		timeout_ms = LOOK_UP_PATIENT_MS;
 		err = -ERESTART;
 	}
+	/* It waits for a promotion. A single export exits, and its unit restarts it for that. */
+	if (err == -EMEDIUMTYPE && may_restart && !is_alone(v) && v->request.waits) {
+		v->look_up->stands_by = v->request.stands_by;
+		err = -ERESTART;
+	}
 	/* Waiting exports on several hosts find the volume free at the same time. */
 	if (err == -ERESTART && may_restart) {
 		v->why[0] = 0;

@@ -93,28 +93,53 @@ static __always_inline const struct scratch *load_body(void *ctx, bool skb, __u3
 	return ~w->crc == crc ? s : NULL;
 }
 
+static __always_inline bool is_usable(const struct xbd_hdr *h, __u32 body_len)
+{
+	return xbd_check(h, body_len, XBD_SIDE_CLIENT) == XBD_V_ACCEPTED &&
+	       check_tag(h) == XBD_V_ACCEPTED && !(h->flags & XBD_F_PARTIAL) && !xbd_seal_len(h);
+}
+
+static __always_inline struct xbd_ackagg_sender *find_sender(const struct xbd_frame *f)
+{
+	struct xbd_endpoint from = {.a = f->src, .port = f->src_port};
+
+	return bpf_map_lookup_elem(&senders, &from);
+}
+
+static __always_inline void record_header(struct walk *w, const struct xbd_hdr *h)
+{
+	struct xbd_ack first = xbd_ackagg_first_ack(h);
+
+	w->shard = h->shard;
+	w->slot = h->sender;
+	w->up |= xbd_ackagg_may_be_sample(h) &&
+		 xbd_ackagg_take_sample(w->from, bpf_ktime_get_boot_ns());
+	record_ack(w, &first);
+}
+
+static __always_inline void count_packets(__u32 count, bool are_consumed)
+{
+	__u32 index = XBD_ACKAGG_END + (are_consumed ? XBD_ACKAGG_CONSUMED : XBD_ACKAGG_PASSED);
+	__u64 *n = bpf_map_lookup_elem(&ackagg_counts, &index);
+
+	if (n)
+		*n += count;
+}
+
 /* True = the process need not see this packet, whose body is at `at`. */
 static __always_inline bool aggregate_acks(void *ctx, bool skb, const struct xbd_frame *f,
 					   const struct xbd_hdr *h, __u32 at, __u32 len)
 {
-	struct xbd_endpoint from = {.a = f->src, .port = f->src_port};
 	struct walk w = {};
-	struct xbd_ack first;
 
-	if (xbd_check(h, len, XBD_SIDE_CLIENT) != XBD_V_ACCEPTED ||
-	    check_tag(h) != XBD_V_ACCEPTED || h->flags & XBD_F_PARTIAL || xbd_seal_len(h))
+	if (!is_usable(h, len))
 		return false;
-	w.from = bpf_map_lookup_elem(&senders, &from);
+	w.from = find_sender(f);
 	if (!w.from)
 		return false;
 	if (h->len && !load_body(ctx, skb, at, h->len, &w, h->crc))
 		return false;
-	w.shard = h->shard;
-	w.slot = h->sender;
-	w.up = xbd_ackagg_may_be_sample(h) &&
-	       xbd_ackagg_take_sample(w.from, bpf_ktime_get_boot_ns());
-	first = xbd_ackagg_first_ack(h);
-	record_ack(&w, &first);
+	record_header(&w, h);
 	if (h->len)
 		bpf_loop(h->len / sizeof(struct xbd_ack), record_step, &w, 0);
 	return !w.up;
@@ -127,9 +152,8 @@ static __always_inline bool aggregate_packet(void *ctx, bool skb, struct xbd_cur
 	const struct xbd_xdp_config *cfg = get_config();
 	struct xbd_frame f;
 	struct xbd_hdr h;
-	__u32 len, head, index;
+	__u32 len, head;
 	bool is_consumed;
-	__u64 *n;
 
 	if (!cfg || parse_own(ctx, skb, c, &f, cfg) != XBD_V_ACCEPTED)
 		return false;
@@ -138,13 +162,50 @@ static __always_inline bool aggregate_packet(void *ctx, bool skb, struct xbd_cur
 	if (!len || load_bytes(ctx, skb, head, &h, sizeof(h)) || h.type != XBD_T_ACK)
 		return false;
 	is_consumed = aggregate_acks(ctx, skb, &f, &h, head + sizeof(h), len - sizeof(h));
-	if (skb && ((struct __sk_buff *)ctx)->ifindex == LOOPBACK_IFINDEX)
-		return is_consumed;
-	index = XBD_ACKAGG_END + (is_consumed ? XBD_ACKAGG_CONSUMED : XBD_ACKAGG_PASSED);
-	n = bpf_map_lookup_elem(&ackagg_counts, &index);
-	if (n)
-		++*n;
+	if (!skb || ((struct __sk_buff *)ctx)->ifindex != LOOPBACK_IFINDEX)
+		count_packets(1, is_consumed);
 	return is_consumed;
+}
+
+struct train {
+	struct walk walk;
+	struct __sk_buff *skb;
+	__u32 at, acks;
+};
+
+static long train_step(__u32 i, struct train *t)
+{
+	struct xbd_hdr h;
+	bool is_ack = !bpf_skb_load_bytes(t->skb, t->at + i * sizeof(h), &h, sizeof(h)) &&
+		      h.type == XBD_T_ACK;
+
+	t->acks += is_ack;
+	if (is_ack && is_usable(&h, 0))
+		record_header(&t->walk, &h);
+	else
+		t->walk.up = 1;
+	return 0;
+}
+
+/* A node sends the ACKs of several shards together, and they often arrive as one. */
+static __always_inline bool aggregate_train(struct __sk_buff *skb, struct xbd_cursor c)
+{
+	const struct xbd_xdp_config *cfg = get_config();
+	struct train t = {.skb = skb};
+	struct xbd_frame f;
+	__u32 len;
+
+	if (!cfg || parse_own(skb, true, c, &f, cfg) != XBD_V_ACCEPTED)
+		return false;
+	t.at = payload_offset(&f);
+	t.walk.from = find_sender(&f);
+	len = xbd_datagram(&f, skb->len);
+	if (!t.walk.from || !len || len % sizeof(struct xbd_hdr))
+		return false;
+	bpf_loop(len / sizeof(struct xbd_hdr), train_step, &t, 0);
+	if (skb->ifindex != LOOPBACK_IFINDEX)
+		count_packets(t.acks, !t.walk.up);
+	return !t.walk.up;
 }
 
 SEC("xdp.frags")
@@ -161,7 +222,9 @@ int xbd_fold_tc(struct __sk_buff *ctx)
 	struct xbd_cursor c = {(void *)(long)ctx->data, (void *)(long)ctx->data_end};
 
 	if (ctx->gso_size) /* several datagrams in one */
-		return TCX_NEXT;
+		return ctx->gso_size == sizeof(struct xbd_hdr) && aggregate_train(ctx, c)
+			       ? TCX_DROP
+			       : TCX_NEXT;
 	return aggregate_packet(ctx, true, c, ctx->len) ? TCX_DROP : TCX_NEXT;
 }
 

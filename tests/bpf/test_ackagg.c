@@ -415,6 +415,69 @@ static void programs_fold_as_the_host_does(void **state)
 	free(copy);
 }
 
+/* Bare ACKs as GRO or loopback delivers them. Returns whether any must go up. */
+static int build_train(struct xbd_ackagg_op *copy)
+{
+	struct xbd_ackagg_sender sender = {.node = 1};
+	struct xbd_hdr h[8];
+	unsigned n = 2 + rng(rng(2) ? 2 : 7);
+	int up = 0;
+
+	keyring.use = 0;
+	for (unsigned i = 0; i < n; i++) {
+		struct plain *p;
+		struct xbd_ack a = some_ack(&p);
+		struct xbd_send s = {.type = rng(32) ? XBD_T_ACK : XBD_T_LEASED,
+				     .shard = SHARD,
+				     .sender = 1,
+				     .ver = a.ver,
+				     .block = a.block,
+				     .count = a.count,
+				     .flags = a.flags,
+				     .status = a.status};
+		struct codec_iter it;
+
+		codec_begin(&it, &s, &keyring, 1024);
+		h[i] = it.headers[0];
+		if (!rng(32))
+			h[i].tag++;
+		up |= h[i].tag != it.headers[0].tag || s.type != XBD_T_ACK ||
+		      xbd_ackagg_record_packet(copy, &sender, &h[i], NULL, 0, 0);
+	}
+	wrap(&frame, rng(WRAP_VLAN_IP4), (const uint8_t *)h, n * (uint32_t)sizeof(*h));
+	return up;
+}
+
+static void merged_acks_are_aggregated_one_by_one(void **state)
+{
+	struct xbd_ackagg_op *copy = calloc(XBD_ACKAGG_SLOTS, sizeof(*copy));
+	struct __sk_buff merged = {.gso_size = sizeof(struct xbd_hdr)};
+	LIBBPF_OPTS(bpf_test_run_opts, opts, .data_in = frame.b, .ctx_in = &merged,
+		    .ctx_size_in = sizeof(merged), .repeat = 1);
+	unsigned dropped = 0;
+
+	table = shared;
+	for (unsigned h = 0; h < BPF_HISTORIES / 10; h++) {
+		int up;
+
+		for (unsigned i = 0; i < OPS; i++) {
+			retire(&op[i]);
+			publish(&op[i]);
+		}
+		memcpy(copy, shared, SLOTS * sizeof(*copy));
+		up = build_train(copy);
+		opts.data_size_in = frame.len;
+		opts.data_size_out = opts.ctx_size_out = 0;
+		assert_int_equal(
+			bpf_prog_test_run_opts(bpf_program__fd(skel->progs.xbd_fold_tc), &opts), 0);
+		assert_int_equal(opts.retval != TCX_DROP, up);
+		assert_memory_equal(copy, shared, SLOTS * sizeof(*copy));
+		dropped += !up;
+	}
+	assert_true(dropped > 100);
+	free(copy);
+}
+
 /* Cut anywhere, a packet that would have stayed goes up and leaves no trace. */
 static void truncated_packets_go_up(void **state)
 {
@@ -444,6 +507,7 @@ int main(void)
 	};
 	const struct CMUnitTest programs[] = {
 		cmocka_unit_test(programs_fold_as_the_host_does),
+		cmocka_unit_test(merged_acks_are_aggregated_one_by_one),
 		cmocka_unit_test(truncated_packets_go_up),
 	};
 	int failed = cmocka_run_group_tests_name("fold", native, NULL, NULL);

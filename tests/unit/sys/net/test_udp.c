@@ -260,6 +260,24 @@ static void reads_of_one_turn_are_few_sends_to_each_peer(void **state)
 	stop(&f);
 }
 
+static void acks_of_several_shards_are_one_send(void **state)
+{
+	struct xbd_send s = {.type = XBD_T_ACK, .count = 1, .ver = XBD_VER(1, 1)};
+	struct net_counters c;
+	struct fixture f;
+	uint32_t to;
+
+	assert_true(start(&f, AF_INET, 0));
+	to = net_peer_add(f.store.net, (void *)&f.client.addr, sizeof(f.client.addr));
+	for (s.shard = 1; s.shard <= 16; s.shard++)
+		net_send(f.store.net, &to, 1, &s);
+	run_until(&f.loop, &f.client, 16);
+	assert_int_equal(f.client.last.h.shard, 16);
+	net_get_counters(f.client.net, &c);
+	assert_int_equal(c.wakeups, 1);
+	stop(&f);
+}
+
 static void refused_packets_are_counted_by_reason(void **state)
 {
 	uint8_t junk[64] = {XBD_MAGIC, XBD_VERSION + 1};
@@ -355,6 +373,7 @@ int main(void)
 		cmocka_unit_test(small_writes_of_one_turn_are_one_send_to_each_peer),
 		cmocka_unit_test(writes_to_a_local_and_a_remote_peer_are_one_send_to_each),
 		cmocka_unit_test(reads_of_one_turn_are_few_sends_to_each_peer),
+		cmocka_unit_test(acks_of_several_shards_are_one_send),
 		cmocka_unit_test(refused_packets_are_counted_by_reason),
 		cmocka_unit_test(datagrams_that_come_all_at_once_are_all_received),
 		cmocka_unit_test(another_key_is_refused),

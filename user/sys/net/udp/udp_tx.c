@@ -10,12 +10,12 @@
 #include "base/probe.h"
 #include "sys/net/udp/udp_private.h"
 
-#define FRAGS_MAX      XBD_OP_UNITS
-#define READS_PER_SEND 32u
-#define READS_BYTES    (READS_PER_SEND * sizeof(struct xbd_hdr))
-#define LOOK_BACK      16u /* messages among which the READs for a peer are looked for */
+#define FRAGS_MAX     XBD_OP_UNITS
+#define BARE_PER_SEND 32u
+#define BARE_BYTES    (BARE_PER_SEND * sizeof(struct xbd_hdr))
+#define LOOK_BACK     16u /* messages among which the bare headers for a peer are looked for */
 
-_Static_assert(READS_BYTES <= UDP_COPY_MAX, "they take the place of a body in the arena");
+_Static_assert(BARE_BYTES <= UDP_COPY_MAX, "they take the place of a body in the arena");
 _Static_assert(FRAGS_MAX <= UDP_HDRS, "one message always fits an empty queue");
 #define SEALED_MAX (XBD_OP_BLOCKS * XBD_BLOCK_SIZE + FRAGS_MAX * (uint32_t)sizeof(struct xbd_seal))
 _Static_assert(UDP_COPY_MAX <= UDP_ARENA && SEALED_MAX <= UDP_ARENA, "and so does its body");
@@ -359,29 +359,32 @@ static void queue_bundle(struct udp *u, struct udp_lane *lane, const struct peer
 	lane->end = u->tx.nmsgs;
 }
 
-static bool is_read(uint8_t type)
+/* There are many of them, and they may overtake others. A LEASE may not: it ends a burst. */
+static bool may_join(uint8_t type)
 {
-	return type == XBD_T_READ || type == XBD_T_PEEK;
+	return type == XBD_T_READ || type == XBD_T_PEEK || type == XBD_T_ACK;
 }
 
-/* The message to this peer that holds the READs of this turn, if it has room for one more. */
-static struct msghdr *find_reads(struct udp_tx *tx, const struct peer *to)
+/* The message to this peer that holds the bare headers of this turn, if it has room for one more.
+ */
+static struct msghdr *find_bare(struct udp_tx *tx, const struct peer *to)
 {
 	for (unsigned i = tx->nmsgs; i-- > 0 && tx->nmsgs - i <= LOOK_BACK;) {
 		struct msghdr *m = &tx->msg[i].msg_hdr;
 		const struct xbd_hdr *h = m->msg_iov->iov_base;
 
-		if (m->msg_name == &to->sa && m->msg_iovlen == 1 && is_read(h->type))
-			return count_packets(m) < READS_PER_SEND ? m : NULL;
+		if (m->msg_name == &to->sa && m->msg_iovlen == 1 && may_join(h->type))
+			return count_packets(m) < BARE_PER_SEND ? m : NULL;
 	}
 	return NULL;
 }
 
-/* READs are only headers. Those for one peer are one GSO send, though others come in between. */
-static void queue_read(struct udp *u, const struct peer *to, const struct bundle *b)
+/* READs and most ACKs are only headers. Those for one peer are one GSO send, whatever their shard.
+ */
+static void queue_bare(struct udp *u, const struct peer *to, const struct bundle *b)
 {
 	struct udp_tx *tx = &u->tx;
-	struct msghdr *m = find_reads(tx, to);
+	struct msghdr *m = find_bare(tx, to);
 	struct iovec *own = b->iov, *all;
 
 	if (!m) {
@@ -390,9 +393,9 @@ static void queue_read(struct udp *u, const struct peer *to, const struct bundle
 	}
 	all = m->msg_iov;
 	if (count_packets(m) == 1) {
-		XBD_ASSERT(tx->used + READS_BYTES <= UDP_ARENA);
+		XBD_ASSERT(tx->used + BARE_BYTES <= UDP_ARENA);
 		all->iov_base = memcpy(tx->arena + tx->used, all->iov_base, all->iov_len);
-		tx->used += READS_BYTES;
+		tx->used += BARE_BYTES;
 		add_segment_len(m, b);
 	}
 	memcpy((uint8_t *)all->iov_base + all->iov_len, own->iov_base, own->iov_len);
@@ -415,8 +418,8 @@ static void queue_message(struct udp *u, const struct peer *const *to, unsigned 
 		return;
 	if (to[0]->is_local)
 		u->count->tx_local += (uint64_t)count * b.n;
-	if (is_read(s->type) && tx->gso && b.step == 1 && count == 1) {
-		queue_read(u, *to, &b);
+	if (may_join(s->type) && tx->gso && b.step == 1 && count == 1) {
+		queue_bare(u, *to, &b);
 		return;
 	}
 	if (s->crc)

@@ -153,14 +153,28 @@ static void report_path(const struct volume *vol, const struct hub_lane *l,
 			info.why.text[0] ? ": " : "", info.why.text);
 }
 
+static unsigned list_addresses(const struct volume_config *cfg, struct sockaddr_storage *out)
+{
+	unsigned count = 0;
+
+	for (uint32_t i = 0; i < cfg->nnodes; i++) {
+		struct addresses all;
+
+		addresses_join(&all, &cfg->nodes[i].addr, cfg->nodes[i].more);
+		memcpy(out + count, all.at, all.n * sizeof(*out));
+		count += all.n;
+	}
+	return count;
+}
+
 static int add_lanes(struct hub *h, struct volume *vol, enum hub_lane_kind kind)
 {
 	const struct conf_export *conf = &h->conf->export;
-	struct sockaddr_storage nodes[VOLUME_ADDRESSES_MAX];
+	struct sockaddr_storage nodes[CO_NODES_MAX * XBD_ADDRESSES_MAX];
 	struct xbd_keyring keys;
 	struct net_config cfg = {.keys = &keys,
 				 .nodes = nodes,
-				 .nnodes = volume_list_addresses(vol->cfg, nodes),
+				 .nnodes = list_addresses(vol->cfg, nodes),
 				 .spread = crc32c(0, &vol->cfg->uuid, sizeof(vol->cfg->uuid))};
 	struct hub_lane *l = h->lane;
 	char why[WHY] = "";
@@ -285,7 +299,6 @@ void hub_leave(struct volume *vol)
 		return;
 	XBD_ASSERT(!list_is_linked(&m->reader_link));
 	net_flush(l->net); /* queued packets point into its buffers */
-	volume_remove_places(vol);
 	for (uint32_t i = 0; i < vol->cfg->nshards; i++)
 		l->by_shard[vol->cfg->shards[i].id] = NULL;
 	list_remove(&m->link);

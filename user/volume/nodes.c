@@ -217,20 +217,6 @@ void volume_set_addresses(struct volume *vol)
 	}
 }
 
-unsigned volume_list_addresses(const struct volume_config *cfg, struct sockaddr_storage *out)
-{
-	unsigned count = 0;
-
-	for (uint32_t i = 0; i < cfg->nnodes; i++) {
-		struct addresses all;
-
-		addresses_join(&all, &cfg->nodes[i].addr, cfg->nodes[i].more);
-		memcpy(out + count, all.at, all.n * sizeof(*out));
-		count += all.n;
-	}
-	return count;
-}
-
 static void set_rows(struct volume *vol, bool has_peers)
 {
 	for (uint32_t i = 0; i < vol->cfg->nshards; i++) {

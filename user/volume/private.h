@@ -102,9 +102,6 @@ void volume_set_places(struct volume *vol);
 void volume_remove_places(struct volume *vol);
 /* Tells the coordinator where the nodes reach each other. Part of volume_set_places(). */
 void volume_set_addresses(struct volume *vol);
-/* All addresses of all nodes; returns their number. */
-#define VOLUME_ADDRESSES_MAX (CO_NODES_MAX * XBD_ADDRESSES_MAX)
-unsigned volume_list_addresses(const struct volume_config *cfg, struct sockaddr_storage *out);
 /* Index of the new node, or negative errno and what is wrong with it. */
 int volume_add_node(struct volume *vol, const struct volume_node *n, const char **why);
 /* A record or a command says where a node is, or which store it has. */

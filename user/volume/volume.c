@@ -302,6 +302,8 @@ void volume_halt(struct volume *vol, bool releases)
 static void close_parts(struct volume *vol)
 {
 	XBD_ASSERT(!vol->co && !vol->admin);
+	if (vol->net)
+		volume_remove_places(vol);
 	hub_leave(vol);
 	request_queue_free(&vol->queue);
 	free(vol->grown_shards);

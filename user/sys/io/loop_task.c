@@ -3,23 +3,23 @@
 
 void loop_tasks_init(struct loop_tasks *s, struct loop *l)
 {
-	s->loop = l;
+	*s = (struct loop_tasks){.loop = l};
 	list_init(&s->ready);
 }
 
 void loop_tasks_run(struct loop_tasks *s)
 {
-	struct list_node end = {0}, *first;
+	struct list_node *first;
 
-	list_append(&s->ready, &end);
-	for (unsigned left = LOOP_TASKS_PER_RUN; (first = s->ready.ends.next) != &end && left;
+	list_append(&s->ready, &s->end);
+	for (unsigned left = LOOP_TASKS_PER_RUN; (first = s->ready.ends.next) != &s->end && left;
 	     left--) {
 		struct loop_task *t = container_of(first, struct loop_task, link);
 
 		list_remove(first);
 		t->run(t);
 	}
-	list_remove(&end);
+	list_remove(&s->end);
 }
 
 static void handle_timer(struct loop_timer *timer)

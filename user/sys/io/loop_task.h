@@ -18,6 +18,7 @@
 struct loop_tasks {
 	struct loop *loop;
 	struct list ready;
+	struct list_node end; /* of those that loop_tasks_run() has found ready */
 };
 
 struct loop_task {

@@ -5,14 +5,24 @@
 
 #include "engine/coordinator/state/state.h"
 
+/* Beyond that many peers, pairs share entries. A path that loses its entry is tried again. */
+#define PATH_ROWS  128u
+#define ROW_ROUNDS 16u /* peers that may share a row */
+
+static uint32_t count_rows(const struct co_lane *l)
+{
+	return (uint32_t)min_u64(l->npeers + 1, PATH_ROWS);
+}
+
 struct co_lane *co_lane_new(uint32_t npeers)
 {
 	struct co_lane *l = calloc(1, sizeof(*l) + (npeers + 1) * sizeof(*l->peer));
 
+	XBD_ASSERT(npeers < PATH_ROWS * ROW_ROUNDS);
 	if (!l)
 		return NULL;
 	l->npeers = npeers;
-	l->path = calloc((size_t)(npeers + 1) * (npeers + 1), sizeof(*l->path));
+	l->path = calloc((size_t)count_rows(l) * count_rows(l), sizeof(*l->path));
 	if (l->path)
 		return l;
 	free(l);
@@ -67,10 +77,13 @@ struct co_relay_path *co_lane_path(const struct co *co, uint32_t from, uint32_t 
 {
 	const struct co_peer *a = co_lane_peer(co, from), *b = co_lane_peer(co, to);
 	const struct co_lane *l = co->lane;
-	struct co_relay_path *p = &l->path[(a - l->peer) * (l->npeers + 1) + (b - l->peer)];
+	uint32_t row = (uint32_t)(a - l->peer), column = (uint32_t)(b - l->peer);
+	struct co_relay_path *p = &l->path[row % PATH_ROWS * count_rows(l) + column % PATH_ROWS];
+	uint32_t tag = a->generation + b->generation;
 
-	if (p->generation != a->generation + b->generation)
-		*p = (struct co_relay_path){.generation = a->generation + b->generation};
+	tag = (tag * ROW_ROUNDS + row / PATH_ROWS) * ROW_ROUNDS + column / PATH_ROWS;
+	if (p->generation != tag)
+		*p = (struct co_relay_path){.generation = tag};
 	return p;
 }
 

@@ -10,7 +10,7 @@
 struct co_peer {
 	struct window writes, reads;
 	uint32_t generation; /* grows when it comes into use: it may be another node then */
-	uint64_t report_at; /* of its load. Owner: liveness/silence.c */
+	uint64_t report_at;  /* of its load. Owner: liveness/silence.c */
 	bool writes_wait, reads_wait; /* seen since the last one. The same */
 };
 
@@ -18,10 +18,10 @@ struct co_lane {
 	uint32_t npeers, ncoordinators;
 	struct window reads;
 	struct co_relay_switch relay;
-	uint64_t relayed_blocks; /* chooses the head. Owner: write/relay.c */
-	uint64_t write_bytes;	 /* of complete writes. Owner: write/ack.c */
-	struct co_relay_path *path; /* [from * (npeers + 1) + to] */
-	struct co_peer peer[];	 /* one more, for CO_NO_PEER */
+	uint64_t relayed_blocks;    /* chooses the head. Owner: write/relay.c */
+	uint64_t write_bytes;	    /* of complete writes. Owner: write/ack.c */
+	struct co_relay_path *path; /* see co_lane_path() */
+	struct co_peer peer[];	    /* one more, for CO_NO_PEER */
 };
 
 /* Without co_config.lane it gets its own, whose peers are its nodes. 0 or -ENOMEM. */

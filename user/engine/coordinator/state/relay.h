@@ -16,9 +16,10 @@ struct congestion;
 
 #define BROKEN_LOSSES 3u /* in a row: the path is reported */
 
-/* From one peer to another, for all shards of a lane. The last three are owned by resync/route.c. */
+/* From one peer to another, for all shards of a lane. The last three are owned by resync/route.c.
+ */
 struct co_relay_path {
-	uint32_t generation; /* the sum of both co_peer.generation */
+	uint32_t generation;   /* of the two peers that it is about: state/lane.c */
 	bool proven;	       /* else only trials use it */
 	uint8_t trials;	       /* since it last delivered */
 	uint8_t lost;	       /* writes or repairs in a row that certainly did not arrive */
@@ -52,7 +53,7 @@ struct co_relay_switch {
 	uint8_t delayed;		/* ... and a long queue on all paths */
 	int score;			/* rises with each queue that no CPU explains */
 	bool has_queue;			/* the last sample found a queue on all paths */
-	struct co *writer; /* ... of this coordinator; NULL = it has ended */
+	struct co *writer;		/* ... of this coordinator; NULL = it has ended */
 	uint8_t node;			/* ... on the path to this node of it, among others */
 	uint64_t unchecked;		/* bytes written into it since the last flush that looked */
 	uint32_t samples, short_queues; /* of the period in which a rate is measured */

@@ -310,10 +310,8 @@ static bool end_thread(struct lock_keeper *k, int fd)
 	return thread_job_wait(&k->job, k->o.end_ms);
 }
 
-void lock_keeper_free(struct lock_keeper *k)
+static void end_keeper(struct lock_keeper *k)
 {
-	if (!k)
-		return;
 	pthread_mutex_lock(&k->mutex);
 	k->has_ended = true;
 	LIST_FOR_EACH (struct lock_holder, h, &k->holders, link)
@@ -321,6 +319,12 @@ void lock_keeper_free(struct lock_keeper *k)
 	pthread_mutex_unlock(&k->mutex);
 	if (k->job.is_running && !end_thread(k, k->wake_fd) && !end_thread(k, k->cancel_fd))
 		pthread_detach(k->job.thread); /* it hangs in a file system */
+}
+
+void lock_keeper_free(struct lock_keeper *k)
+{
+	if (k)
+		end_keeper(k);
 	lock_keeper_put(k);
 }
 
@@ -334,8 +338,10 @@ struct lock_holder *lock_holder_new(struct lock_keeper *k,
 			lock_keeper_free(k);
 		return NULL;
 	}
-	*h = (struct lock_holder){
-		.o = *options, .keeper = lock_keeper_get(k), .is_done = true, .result = PENDING};
+	*h = (struct lock_holder){.o = *options,
+				  .keeper = options->owns_keeper ? k : lock_keeper_get(k),
+				  .is_done = true,
+				  .result = PENDING};
 	pthread_cond_init(&h->tried, NULL);
 	pthread_mutex_lock(&k->mutex);
 	list_append(&k->holders, &h->link);
@@ -403,7 +409,7 @@ void lock_holder_free(struct lock_holder *h)
 	if (!h)
 		return;
 	if (h->o.owns_keeper)
-		lock_keeper_free(k);
+		end_keeper(k);
 	pthread_mutex_lock(&k->mutex);
 	h->is_freed = true;
 	if (h->is_busy || h->is_held)

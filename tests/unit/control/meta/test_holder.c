@@ -137,6 +137,18 @@ static void a_failure_or_release_leaves_the_locks_of_other_holders(void **state)
 	await_locks("{}");
 }
 
+static void a_holder_with_its_own_keeper_waits_for_the_release(void **state)
+{
+	struct lock_holder *h =
+		lock_holder_new(keeper, &(struct lock_holder_options){{"a"}, .owns_keeper = true});
+
+	keeper = NULL;
+	assert_int_equal(lock_holder_set(h, "x"), 0);
+	assert_int_equal(lock_holder_await(h, NULL, 0), 0);
+	lock_holder_free(h);
+	assert_true(are_locks("{}"));
+}
+
 static nlink_t count_threads(void)
 {
 	struct stat st;
@@ -174,6 +186,7 @@ int main(void)
 		TEST(all_locks_or_none_are_taken_and_a_failure_is_retried),
 		TEST(the_lock_follows_moved_metadata),
 		TEST(a_failure_or_release_leaves_the_locks_of_other_holders),
+		TEST(a_holder_with_its_own_keeper_waits_for_the_release),
 		TEST(many_holders_share_one_thread),
 	};
 

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 WAIT_MAX = 5  # seconds that a request may wait while the status is healthy
 BLAME_MAX = 70  # seconds after a disk fault in which a finding may name the node
@@ -37,13 +38,20 @@ class Watcher:
         self.state, self.group = state, group
         self.faulty_at: dict[str, float] = {}
         self.limit_errors: dict[str, int] = {}
-        self.connected_at: dict[str, dict[str, float]] = {}  # by host and volume
+        self.connected_at: dict[str, dict[tuple[str, int], float]] = {}  # by host, then volume and process
         self.writes: dict[str, tuple[str, float]] = {}  # by volume: the counter, and since when
         self.loads: dict[str, Path] = {}
         self.samples = 0
 
     def status(self, host: str, option: str) -> str:
         return output("timeout", "10", str(LAB), "--name", self.state.name, "xbd", host, "status", option)
+
+    def sample(self, host: str) -> dict[str, Any]:
+        """Empty if there is no reply."""
+        try:
+            return dict(json.loads(self.status(host, "--json")))
+        except ValueError:
+            return {}
 
     def waited(self, volume: str) -> float:
         """A lower bound. The checker sends a burst only after all replies, so one late request stops its counter."""
@@ -68,9 +76,7 @@ class Watcher:
         """Returns a violation, if there is one."""
         self.note_disk_faults()
         began = time.monotonic()
-        try:
-            status = json.loads(self.status(host, "--json"))
-        except ValueError:
+        if not (status := self.sample(host)):
             return None
         self.samples += 1
         self.note_disk_faults()
@@ -78,18 +84,30 @@ class Watcher:
             node = finding.get("node", finding["name"])
             if finding["code"] in DISK_CODES and began - self.faulty_at.get(node, float("-inf")) > BLAME_MAX:
                 return f"the disk of {node} has had no fault for {BLAME_MAX} s, but {host} reports {json.dumps(finding)}"
+        return self.check_waits(host, status)
+
+    def note_clients(self, host: str, status: dict[str, Any]) -> list[str]:
+        """The volumes whose request has waited too long at this host."""
         self.loads = find_loads(self.group)
         # Without a connection, the request waits in QEMU's reconnect backoff or at another host.
-        since = self.connected_at[host] = {
-            export["name"]: self.connected_at.get(host, {}).get(export["name"], time.monotonic())
-            for export in status["exports"] if export.get("clients")}
-        late = [volume for volume, at in since.items() if min(self.waited(volume), time.monotonic() - at) > WAIT_MAX]
-        if late and self.status(host, "--health").startswith("healthy"):
-            time.sleep(0.5)  # the status may turn healthy just before the reply arrives
-            self.loads = find_loads(self.group)
-            for volume in late:
-                if (waited := self.waited(volume)) > WAIT_MAX:
-                    return f"a request of {volume} has waited for {waited:.1f} s, but the status on {host} is healthy"
+        before, now = self.connected_at.get(host, {}), time.monotonic()
+        clients = [(export["name"], export["pid"]) for export in status["exports"] if export.get("clients")]
+        since = self.connected_at[host] = {client: before.get(client, now) for client in clients}
+        return [volume for (volume, _), at in since.items() if min(self.waited(volume), now - at) > WAIT_MAX]
+
+    def is_healthy(self, host: str) -> bool:
+        """Nodes of a release are always reported, which explains no wait."""
+        return self.status(host, "--health").startswith("healthy") or {"VERSION_MISMATCH"} == {
+            finding["code"] for finding in self.sample(host).get("warnings", []) if finding["level"] != "note"}
+
+    def check_waits(self, host: str, status: dict[str, Any]) -> str | None:
+        late = self.note_clients(host, status)
+        if not late or not self.is_healthy(host):
+            return None
+        time.sleep(0.5)  # the status may turn healthy just before the reply arrives
+        for volume in self.note_clients(host, self.sample(host) or {"exports": []}):  # ... or the export restart
+            if volume in late:
+                return f"a request of {volume} has waited for {self.waited(volume):.1f} s, but the status on {host} is healthy"
         return None
 
 

@@ -75,3 +75,10 @@ other_guests_end() {
 	done
 	[ ${#other_guests[@]} = 0 ] || note "${#other_guests[@]} further volumes are verified, without an error"
 }
+
+# Nodes of a release (`lab up --node-build`) may be reported for their version, and for nothing else.
+cluster_is_healthy() {
+	lab xbd export status --health >"$tmp/health" 2>&1 && return 0
+	grep -q '^node_build=/' "/run/xbd-lab/$lab_name/lab.conf" && { lab xbd export status --json || true; } |
+		jq -en '[input.warnings[] | select(.level != "note").code] | unique == ["VERSION_MISMATCH"]' >/dev/null
+}

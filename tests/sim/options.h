@@ -152,7 +152,7 @@ struct options {
 	X(history, "snapshots, clones and rollbacks, in short runs of the others")                 \
 	X(pair, "a pair gets a witness and a third replica, and shrinks again")                    \
 	X(erratic, "one disk of three drops, misdirects and fails writes")                         \
-	X(slower, "any of the others, with one member that is 5 to 200 ms slower") \
+	X(slower, "any of the others, with one member that is 5 to 200 ms slower")                 \
 	X(lane, "several volumes, each as in any, share windows and ACK tables")
 
 enum scenario {

@@ -74,7 +74,7 @@ struct play;
 	X(rollbacks, "rollbacks")                                                                  \
 	X(flattenings, "bases dropped")                                                            \
 	X(clones, "clones")                                                                        \
-	X(wakes, "wake-ups by shared windows") \
+	X(wakes, "wake-ups by shared windows")                                                     \
 	X(nbd, "NBD commands")
 
 struct totals {
@@ -246,8 +246,8 @@ struct sim {
 	struct destroyed destroyed;
 	struct history *history; /* NULL without opt.history */
 	struct play *play;	 /* a script is played: nothing is left to chance */
-	struct lanes *lanes; /* NULL = its coordinators share nothing */
-	unsigned volume; /* ... its number there */
+	struct lanes *lanes;	 /* NULL = its coordinators share nothing */
+	unsigned volume;	 /* ... its number there */
 	jmp_buf failed;
 	char why[512];
 };

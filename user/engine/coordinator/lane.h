@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * What the coordinators and snapshot readers on one socket share: the congestion windows of each
- * node (core/window.h), the decision to relay, and which paths between nodes deliver. They run in one thread, on one clock.
+ * node (core/window.h), the decision to relay, and which paths between nodes deliver. They run in
+ * one thread, on one clock.
  *
  * Each of them numbers its nodes in its own way. The lane knows a node as a peer.
  */

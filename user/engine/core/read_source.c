@@ -174,8 +174,9 @@ uint64_t read_rest_ns(struct read_attempt *a, uint64_t now, uint64_t sent_at)
 {
 	a->tries = 0;
 	a->may_hedge = false;
-	a->backoff_ns =
-		congestion_loses_often(window_congestion(&a->path->share)) ? loss_timeout_ns(a) : a->rtt->rto_ns;
+	a->backoff_ns = congestion_loses_often(window_congestion(&a->path->share))
+				? loss_timeout_ns(a)
+				: a->rtt->rto_ns;
 	if (a->in_bursts)
 		a->backoff_ns +=
 			max_u64(rtt_read_ns(a->rtt, now), min_u64(now - sent_at, READ_MAX_NS));
@@ -210,7 +211,8 @@ static bool try_hedge(const struct read_sources *s, struct read_attempt *a, uint
 	note_late(a, now);
 	/* A hedge may hide a loss, so it counts as one for a node behind a link. */
 	if (!a->path->is_local)
-		congestion_lost(window_congestion(&a->path->share), now, blocks_bytes(a->asked), a->asked_at);
+		congestion_lost(window_congestion(&a->path->share), now, blocks_bytes(a->asked),
+				a->asked_at);
 	return true;
 }
 

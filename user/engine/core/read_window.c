@@ -57,7 +57,8 @@ static inline uint32_t next_burst(const struct read_paths *all, const struct rea
 		return a->asked ? 0 : blocks_first(todo, 1);
 	if (blocks_fit_any_burst(blocks))
 		return blocks;
-	bytes = min_u64(congestion_burst(window_congestion(node)), congestion_burst(window_congestion(&all->share)));
+	bytes = min_u64(congestion_burst(window_congestion(node)),
+			congestion_burst(window_congestion(&all->share)));
 	return blocks_first(blocks, (unsigned)bytes / XBD_BLOCK_SIZE);
 }
 

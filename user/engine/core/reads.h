@@ -40,7 +40,8 @@ struct read_path {
 };
 
 struct read_paths {
-	struct window_share share; /* for all nodes, whose replies meet at this host's switch port */
+	struct window_share
+		share; /* for all nodes, whose replies meet at this host's switch port */
 	uint64_t answered;
 	struct list waiting; /* reads that wait for a window; the caller serves them */
 	struct window_user user;
@@ -203,8 +204,9 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 		read_note_answered(all, p, now - rtt);
 	/* A local replica waits for a CPU, not in the queue of a link. */
 	if ((is_prompt || (is_data && held_ns && held_ns <= rtt && !h->frag)) && !p->is_local)
-		congestion_sample(window_congestion(&all->share), now, rtt,
-				  rtt - congestion_sample(window_congestion(&p->share), now, rtt, held_ns));
+		congestion_sample(
+			window_congestion(&all->share), now, rtt,
+			rtt - congestion_sample(window_congestion(&p->share), now, rtt, held_ns));
 	if (is_data && XBD_STATUS(h->stamp) == XBD_S_OK) {
 		l->read_ns = (7 * rtt_read_ns(l, now) + min_u64(rtt, READ_MAX_NS)) / 8;
 		l->read_at = now;

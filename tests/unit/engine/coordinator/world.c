@@ -172,8 +172,7 @@ void world_open_windows(struct world *w)
 {
 	w->co->lane->reads.congestion.window = CO_CHUNK;
 	for (uint32_t node = 0; node < ALL; node++)
-		co_writes_to(w->co, node)->window = co_reads_from(w->co, node)->window =
-			CO_CHUNK;
+		co_writes_to(w->co, node)->window = co_reads_from(w->co, node)->window = CO_CHUNK;
 }
 
 int world_setup_open(void **state)

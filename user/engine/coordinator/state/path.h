@@ -26,7 +26,7 @@ struct co_path {
 	struct co_burst burst[PATH_BURSTS];
 	uint8_t bursts;
 	bool backlog_turn; /* a write for all replicas was the last to begin */
-	uint8_t sender; /* as by co_set_peer() */
+	uint8_t sender;	   /* as by co_set_peer() */
 };
 
 _Static_assert(sizeof(struct co_path) == 256, "each write indexes these some twenty times");

@@ -132,7 +132,8 @@ static void start_period(struct co *co)
 static void end_period(struct co *co)
 {
 	struct co_relay_switch *s = &co->lane->relay;
-	uint64_t rate = (co->lane->write_bytes - s->period_bytes) * NS_MS / (co->now - s->period_at);
+	uint64_t rate =
+		(co->lane->write_bytes - s->period_bytes) * NS_MS / (co->now - s->period_at);
 
 	if (!s->direct_rate) {
 		s->last_rate = rate;

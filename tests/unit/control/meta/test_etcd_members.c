@@ -147,8 +147,8 @@ static void a_watch_follows_a_lower_revision(void **state)
 	const uint64_t revision = etcd_unpack_number(json_object_get(header, "revision"));
 	const time_t timeout = time(NULL) + 60;
 
-	etcd_client_watch(client, range, revision + 1000, 300);
-	etcd_client_watch(client, range, revision - 1, 60000);
+	etcd_client_watch(client, range, revision + 1000, 300, -1);
+	etcd_client_watch(client, range, revision - 1, 60000, -1);
 	assert_true(time(NULL) < timeout);
 }
 

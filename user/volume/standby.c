@@ -13,6 +13,7 @@
 #include "volume/standby_query.h"
 
 #define LOOK_UP_RETRY_NS (5 * NS_S)
+#define NAME_CHECK_NS	 (30 * NS_S)
 #define VACATED_POLL_NS	 (200 * NS_MS)
 #define ANNOUNCE_NS	 ((HANDOVER_QUIET_MS + 50) * NS_MS)
 #define RECALLS_REPORTED 6 /* the target of a migration reads less */
@@ -297,6 +298,13 @@ static int finish_query(struct volume *vol)
 	int err;
 
 	if (q->kind != QUERY_NAME && vol->handover.role != HANDOVER_STANDBY) {
+		volume_drop_query(vol);
+		return 0;
+	}
+	/* As if the metadata were unreachable: while this host holds the lease, no other serves. */
+	if (vol->handover.role == HANDOVER_OPENING &&
+	    GUARD(NAME_CHECK_ENDS, volume_now(vol) - vol->standby.query_ns >= NAME_CHECK_NS)) {
+		vol->standby.has_checked_name = true;
 		volume_drop_query(vol);
 		return 0;
 	}

@@ -41,8 +41,7 @@ static void read_news(struct record_thread *t, struct cluster *cl, bool with_loc
 
 	with_locks = with_locks && !claims_load(cl, &claims);
 	err = meta_intents_load(cl->meta, &all);
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		const struct xbd_uuid *mirror = &w->polled.mirror;
 		struct meta_intent one;
 

@@ -49,8 +49,8 @@ static void close_lane(struct hub_lane *l)
 
 void hub_free(struct hub *h)
 {
-	FOR_LANES(l, h)
-	close_lane(l);
+	FOR_LANES (l, h)
+		close_lane(l);
 	h->nlanes = 0;
 	record_thread_free(h->records);
 	h->records = NULL;
@@ -62,9 +62,9 @@ void hub_free(struct hub *h)
 
 static void close_unused_lanes(struct hub *h)
 {
-	FOR_LANES(l, h)
-	if (!l->nvolumes && !h->is_for_many)
-		close_lane(l);
+	FOR_LANES (l, h)
+		if (!l->nvolumes && !h->is_for_many)
+			close_lane(l);
 }
 
 static void configure_net(struct net_config *cfg, const struct conf_export *conf,
@@ -136,7 +136,7 @@ static void open_more_lanes(struct hub *h, struct volume *vol, struct net_config
 	for (struct hub_lane *l = h->lane + 1; l < h->lane + flows; l++) {
 		cfg->spread++;
 		if (open_lane(l, h, HUB_OWNER, cfg, why))
-			volume_log_warn(vol, "cannot open a socket for a further link: %s", why);
+			hub_log(h, vol, true, "cannot open a socket for a further link: %s", why);
 	}
 }
 
@@ -149,8 +149,8 @@ static void report_path(const struct volume *vol, const struct hub_lane *l,
 	net_get_info(l->net, &info);
 	if (from->ss_family)
 		text_addr_format((const struct sockaddr *)from, text, sizeof(text));
-	volume_log_info(vol, "from %s by %s%s%s", text, info.level_text,
-			info.why.text[0] ? ": " : "", info.why.text);
+	hub_log(l->hub, vol, false, "from %s by %s%s%s", text, info.level_text,
+		info.why.text[0] ? ": " : "", info.why.text);
 }
 
 static unsigned list_addresses(const struct volume_config *cfg, struct sockaddr_storage *out)
@@ -184,7 +184,7 @@ static int add_lanes(struct hub *h, struct volume *vol, enum hub_lane_kind kind)
 	if (err)
 		return volume_fail(vol, err, "keys", why);
 	if (keys_public(&keys) && kind != HUB_SNAPSHOT)
-		volume_log_warn(vol, "%s", FINDING_LINE(KEY_NOT_SET, 0));
+		hub_log(h, vol, true, "%s", FINDING_LINE(KEY_NOT_SET, 0));
 	if (conf->listen[0])
 		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
 	configure_net(&cfg, conf, kind);
@@ -217,10 +217,10 @@ static struct hub_lane *find_lane(struct hub *h, enum hub_lane_kind kind)
 {
 	struct hub_lane *best = NULL;
 
-	FOR_LANES(l, h)
-	if ((l->kind == kind || (l->kind == HUB_OWNER && l->nvolumes)) &&
-	    (!best || l->nvolumes < best->nvolumes))
-		best = l;
+	FOR_LANES (l, h)
+		if ((l->kind == kind || (l->kind == HUB_OWNER && l->nvolumes)) &&
+		    (!best || l->nvolumes < best->nvolumes))
+			best = l;
 	return best;
 }
 
@@ -303,25 +303,24 @@ void hub_leave(struct volume *vol)
 		l->by_shard[vol->cfg->shards[i].id] = NULL;
 	list_remove(&m->link);
 	l->nvolumes--;
-	for (uint32_t i = 0; i < vol->addresses.n; i++) {
-		hub_release_peer(l, vol->addresses.node[i].current);
-		hub_release_peer(l, vol->addresses.node[i].reported);
-	}
+	for (uint32_t peer = 0; peer < NET_PEERS_MAX; peer++) /* also those of its readers */
+		if (net_peer_is_added(l->net, peer))
+			hub_release_peer(l, peer);
 	m->lane = NULL;
 	vol->net = NULL;
 }
 
 void hub_receive(struct hub *h)
 {
-	FOR_LANES(l, h)
-	net_receive(l->net);
+	FOR_LANES (l, h)
+		net_receive(l->net);
 }
 
 bool hub_has_work(const struct hub *h)
 {
-	FOR_LANES(l, h)
-	if (net_has_work(l->net))
-		return true;
+	FOR_LANES (l, h)
+		if (net_has_work(l->net))
+			return true;
 	return false;
 }
 
@@ -333,8 +332,8 @@ static uint64_t follow_keys(struct hub_lane *l)
 	enum key_news news = admin_follow_keys(&l->key_watch, loop_now(l->hub->loop), l->hub->conf,
 					       l->net, text, sizeof(text));
 
-	if (news != KEYS_SAME && vol)
-		volume_log(vol, news == KEYS_REFUSED, "%s", text);
+	if (news != KEYS_SAME)
+		hub_log(l->hub, vol, news == KEYS_REFUSED, "%s", text);
 	return admin_keys_deadline(&l->key_watch);
 }
 
@@ -342,8 +341,7 @@ json_t *hub_load_keys(struct hub *h)
 {
 	json_t *reply = NULL;
 
-	FOR_LANES(l, h)
-	{
+	FOR_LANES (l, h) {
 		json_decref(reply);
 		reply = admin_load_keys(h->conf, l->net);
 	}
@@ -354,8 +352,7 @@ uint64_t hub_flush(struct hub *h)
 {
 	uint64_t deadline = UINT64_MAX;
 
-	FOR_LANES(l, h)
-	{
+	FOR_LANES (l, h) {
 		net_flush(l->net);
 		co_lane_note_flushed(l->shared);
 		deadline = min_u64(deadline, follow_keys(l));

@@ -50,6 +50,8 @@ struct hub {
 	struct loop *loop;
 	const struct xbd_conf *conf;
 	bool is_for_many;
+	/* For news of the network and the keys. NULL = one of the volumes logs them. */
+	void (*log)(bool warning, const char *text);
 	unsigned nlanes; /* no higher one is open */
 	struct hub_lane lane[HUB_LANES];
 	struct blk_group blocks;

@@ -25,8 +25,7 @@ static void pass_to_reader(struct volume *vol, const struct xbd_msg *m)
 /* Clones of one snapshot read the same shards, so only the request number tells them apart. */
 static void receive_view_reply(struct hub_lane *l, const struct xbd_msg *m)
 {
-	FOR_READERS(vol, l)
-	{
+	FOR_READERS (vol, l) {
 		if (!reader_awaits(volume_reader(vol), m))
 			continue;
 		list_remove(&vol->member.reader_link);
@@ -34,9 +33,9 @@ static void receive_view_reply(struct hub_lane *l, const struct xbd_msg *m)
 		pass_to_reader(vol, m);
 		return;
 	}
-	FOR_READERS(vol, l)
-	if (reader_is_asking(volume_reader(vol), m->from))
-		pass_to_reader(vol, m);
+	FOR_READERS (vol, l)
+		if (reader_is_asking(volume_reader(vol), m->from))
+			pass_to_reader(vol, m);
 }
 
 /* A coordinator lists only its own shards. */
@@ -74,22 +73,22 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 static void handle_host(void *ctx, uint32_t peer, uint64_t idle_ns)
 {
-	FOR_USERS(vol, (struct hub_lane *)ctx, peer)
-	volume_note_host(vol, vol->node_of_peer[peer], idle_ns);
+	FOR_USERS (vol, (struct hub_lane *)ctx, peer)
+		volume_note_host(vol, vol->node_of_peer[peer], idle_ns);
 }
 
 static void handle_pmtu(void *ctx, uint32_t peer, uint32_t frag_len)
 {
-	FOR_USERS(vol, (struct hub_lane *)ctx, peer)
-	volume_note_pmtu(vol, vol->node_of_peer[peer], frag_len);
+	FOR_USERS (vol, (struct hub_lane *)ctx, peer)
+		volume_note_pmtu(vol, vol->node_of_peer[peer], frag_len);
 }
 
 /* One volume logs what holds for all. NULL = none has a node there. */
 static struct volume *find_user(struct hub_lane *l, uint32_t peer)
 {
-	FOR_USERS(vol, l, peer)
-	if (!vol->cfg->only_watches)
-		return vol;
+	FOR_USERS (vol, l, peer)
+		if (!vol->cfg->only_watches)
+			return vol;
 	return NULL;
 }
 
@@ -110,8 +109,8 @@ static void handle_new_path(void *ctx, uint32_t peer, bool has_new_address)
 		volume_log_info(first, "node %s: using the path from port %u to %s: %s",
 				first->node[first->node_of_peer[peer]].name, p.port,
 				p.at[p.active].address, why[p.left_for]);
-	FOR_USERS(vol, l, peer)
-	volume_note_path(vol, vol->node_of_peer[peer], has_new_address);
+	FOR_USERS (vol, l, peer)
+		volume_note_path(vol, vol->node_of_peer[peer], has_new_address);
 }
 
 static void log_fanout(void *ctx, uint32_t peer, bool arrives)
@@ -135,27 +134,28 @@ static const struct volume *find_first(struct hub_lane *l)
 
 static void log_offload(void *ctx, const char *why, bool delivers)
 {
-	const struct volume *vol = find_first(ctx);
+	struct hub_lane *l = ctx;
 
-	if (vol && delivers)
-		volume_log_info(vol, NET_OFFLOAD_BACK, why);
-	else if (vol)
-		volume_log_warn(vol, "%s", FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
+	if (delivers)
+		hub_log(l->hub, find_first(l), false, NET_OFFLOAD_BACK, why);
+	else
+		hub_log(l->hub, find_first(l), true, "%s",
+			FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
 }
 
 static void log_own_address(void *ctx, bool there)
 {
-	const struct volume *vol = find_first(ctx);
-	const char *addr = ((struct hub_lane *)ctx)->hub->conf->export.listen;
+	struct hub_lane *l = ctx;
+	const char *addr = l->hub->conf->export.listen;
 
-	if (vol && there)
-		volume_log_info(vol, "this host has the address %s again", addr);
-	else if (vol)
-		volume_log_warn(vol,
-				"the address %s (export.listen) is no longer on any interface: all "
-				"nodes are unreachable until it is back, or the export is "
-				"restarted without the setting [%s]",
-				addr, FINDING_CODE(EXPORT_ADDRESS_GONE));
+	if (there)
+		hub_log(l->hub, find_first(l), false, "this host has the address %s again", addr);
+	else
+		hub_log(l->hub, find_first(l), true,
+			"the address %s (export.listen) is no longer on any interface: all nodes "
+			"are unreachable until it is back, or the export is restarted without the "
+			"setting [%s]",
+			addr, FINDING_CODE(EXPORT_ADDRESS_GONE));
 }
 
 const struct net_ops lane_ops = {

@@ -12,6 +12,47 @@
 #include "engine/health/finding.h"
 #include "volume/private.h"
 
+/* The node that has a replica slot of a shard. Moves change it while the volume is open. */
+static uint8_t node_of_slot(const struct volume *vol, uint32_t shard, unsigned slot)
+{
+	struct co_shard_status st;
+
+	if (vol->co && co_shard_status(vol->co, shard, &st))
+		return st.replica[slot].node;
+	return vol->cfg->shards[shard].node[slot];
+}
+
+/* A volume remembers a node after its replicas have moved away, and after its removal. */
+static bool has_slot(const struct volume *vol, uint32_t node)
+{
+	for (uint32_t i = 0; i < vol->cfg->nshards; i++)
+		for (unsigned k = 0; k < XBD_SLOTS; k++)
+			if (node_of_slot(vol, i, k) == node)
+				return true;
+	return false;
+}
+
+static bool is_peer_needed(const struct hub_lane *l, uint32_t peer)
+{
+	FOR_VOLUMES (vol, l)
+		if (vol->node_of_peer[peer] != UINT8_MAX && has_slot(vol, vol->node_of_peer[peer]))
+			return true;
+	return false;
+}
+
+/* A node that no volume needs gives its further addresses up. */
+static uint32_t add_peer(struct volume *vol, const struct volume_node *n)
+{
+	uint32_t peer = net_peer_add(vol->net, (const struct sockaddr *)&n->addr, n->addr_len);
+	struct addresses first = {.n = 1};
+
+	if (!net_peer_addr(vol->net, peer, first.at) || !memcmp(first.at, &n->addr, n->addr_len) ||
+	    is_peer_needed(vol->member.lane, peer))
+		return peer;
+	net_peer_set_addresses(vol->net, peer, &first, &(struct xbd_uuid){0});
+	return net_peer_add(vol->net, (const struct sockaddr *)&n->addr, n->addr_len);
+}
+
 /* Not if another node still has the first address. */
 static void set_addresses(struct volume *vol, uint32_t node, uint32_t peer,
 			  const struct volume_node *n)
@@ -41,7 +82,7 @@ int volume_add_node(struct volume *vol, const struct volume_node *n, const char 
 	int at;
 
 	*why = "";
-	peer = net_peer_add(vol->net, (const struct sockaddr *)&n->addr, n->addr_len);
+	peer = add_peer(vol, n);
 	if (peer >= NET_PEERS_MAX) {
 		*why = "its address cannot be used from the address of this host";
 		return -EAFNOSUPPORT;
@@ -78,8 +119,8 @@ static void repeat_reports(struct volume *vol)
 		uint32_t peer;
 
 		if (a->reported == NODE_ADDRESS_NONE &&
-		    memcmp(&n.addr, &vol->node[i].addr, n.addr_len) != 0)
-			continue; /* it was found elsewhere, and its record is outdated */
+		    (memcmp(&n.addr, &vol->node[i].addr, n.addr_len) != 0 || !has_slot(vol, i)))
+			continue; /* it was found elsewhere or has left: its record is outdated */
 		peer = net_peer_add(vol->net, (const struct sockaddr *)&n.addr, n.addr_len);
 		if (peer >= NET_PEERS_MAX)
 			continue;
@@ -146,7 +187,7 @@ void volume_report_node(void *ctx, const struct volume_node *n)
 	if (at < 0)
 		return;
 	text_addr_format((const struct sockaddr *)&n->addr, text, sizeof(text));
-	peer = net_peer_add(vol->net, (const struct sockaddr *)&n->addr, n->addr_len);
+	peer = add_peer(vol, n);
 	if (peer >= NET_PEERS_MAX) {
 		volume_log_warn(vol, "node %s: its new address %s cannot be used from this host",
 				n->name, text);
@@ -191,16 +232,6 @@ void volume_take_node_info(struct volume *vol, const struct xbd_msg *m)
 	if (node_address_answered(&vol->addresses, m->from, m->h.stamp & XBD_STAMP_MASK, &info,
 				  volume_now(vol)))
 		use_new_addresses(vol);
-}
-
-/* The node that has a replica slot of a shard. Moves change it while the volume is open. */
-static uint8_t node_of_slot(const struct volume *vol, uint32_t shard, unsigned slot)
-{
-	struct co_shard_status st;
-
-	if (vol->co && co_shard_status(vol->co, shard, &st))
-		return st.replica[slot].node;
-	return vol->cfg->shards[shard].node[slot];
 }
 
 void volume_set_addresses(struct volume *vol)

@@ -34,6 +34,9 @@ static inline struct reader *volume_reader(const struct volume *vol)
 /* Gives the volume a lane and vol->net. An error leaves one line in vol->why. */
 int hub_join(struct volume *vol);
 void hub_leave(struct volume *vol);
+/* Logs what concerns all volumes. `vol` is one of them, or NULL. */
+__attribute__((format(printf, 4, 5))) void hub_log(const struct hub *h, const struct volume *vol,
+						   bool warning, const char *fmt, ...);
 /* Messages about these shards are for this volume. NULL, or why they cannot be. */
 const char *hub_claim_shards(struct volume *vol, const struct co_shard_config *shards, uint32_t n);
 /* Unless a volume still uses it. */

@@ -118,8 +118,8 @@ static int follow_nodes(struct record_thread *t, struct meta *source)
 	struct found_nodes f = {source, !err};
 
 	err = record_is_outage(err) ? err : 0;
-	FOR_WATCHES(w, t)
-	err = err ?: follow_nodes_of(w, &f);
+	FOR_WATCHES (w, t)
+		err = err ?: follow_nodes_of(w, &f);
 	free(f.at);
 	return err;
 }
@@ -201,8 +201,7 @@ static int follow_records(struct record_thread *t)
 {
 	int result = 0;
 
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		struct meta *copy;
 
 		if (!w->is_pending || record_is_outage(result))
@@ -219,8 +218,7 @@ static int follow_records(struct record_thread *t)
 
 static void read_directory(struct record_thread *t)
 {
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		uint64_t version;
 
 		if (!w->is_due || !w->ops.grown)
@@ -241,8 +239,7 @@ static int read_texts(struct record_thread *t)
 
 	if (err)
 		return err;
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		uint64_t version = meta_find_version(versions, w->name);
 
 		if (version && version == w->version)
@@ -263,8 +260,8 @@ static int read_texts(struct record_thread *t)
 static void replace_common(struct record_thread *t, struct meta *common)
 {
 	if (common && (!t->common || !meta_snapshot_equal(common, t->common)))
-		FOR_WATCHES(w, t)
-	w->is_copy_stale = true;
+		FOR_WATCHES (w, t)
+			w->is_copy_stale = true;
 	meta_close(t->common);
 	t->common = common;
 }
@@ -293,8 +290,7 @@ static bool follow_renames(struct record_thread *t)
 	bool is_listed = false, has_renamed = false;
 	size_t n = 0;
 
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		if (!w->is_misnamed)
 			continue;
 		if (!is_listed && meta_volume_list(t->meta, &all, &n))
@@ -318,8 +314,8 @@ static int read_once(struct record_thread *t)
 
 	pthread_mutex_lock(
 		&t->mutex); /* a node that a command adds later is newer than this read */
-	FOR_WATCHES(w, t)
-	w->ncompared = w->nnodes;
+	FOR_WATCHES (w, t)
+		w->ncompared = w->nnodes;
 	pthread_mutex_unlock(&t->mutex);
 	if (meta_is_remote(t->meta)) {
 		err = read_etcd(t);
@@ -339,8 +335,7 @@ int record_read_changes(struct record_thread *t)
 
 void record_read_copy(struct record_thread *t)
 {
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		struct meta *copy;
 
 		if (t->all || meta_last_copy_load(&copy, &t->conf, w->name))
@@ -354,8 +349,7 @@ bool record_save_copies(struct record_thread *t)
 {
 	int64_t end_ms = clock_now_ms() + SAVE_MS;
 
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		if (!w->is_copy_stale || !t->common)
 			continue;
 		if (clock_now_ms() >= end_ms)

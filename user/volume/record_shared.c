@@ -52,8 +52,7 @@ int record_list_versions(struct record_thread *t, const char *kind, json_t **ver
 	const char *first = NULL, *last = NULL;
 
 	XBD_ASSERT(!list_is_empty(&t->watches));
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		if (!first || strcmp(w->name, first) < 0)
 			first = w->name;
 		if (!last || strcmp(w->name, last) > 0)

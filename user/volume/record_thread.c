@@ -83,8 +83,7 @@ static int await_news(struct record_thread *t, struct pace *p)
 
 static void forget_versions(struct record_thread *t)
 {
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		w->version = w->seen_version = 0;
 		w->is_due = true;
 	}
@@ -109,8 +108,8 @@ static void end_round(struct record_thread *t, bool has_failed)
 {
 	pthread_mutex_lock(&t->mutex);
 	t->is_failing = has_failed;
-	FOR_WATCHES(w, t)
-	w->has_read = true;
+	FOR_WATCHES (w, t)
+		w->has_read = true;
 	LIST_FOR_EACH (struct record_watch, w, &t->joining, link)
 		w->has_read |= has_failed;
 	pthread_mutex_unlock(&t->mutex);

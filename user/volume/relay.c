@@ -47,8 +47,7 @@ int relay_read_requests(struct record_thread *t)
 
 	if (err)
 		return err;
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		uint64_t version = meta_find_version(versions, w->name);
 
 		err = version && version != w->seen_version ? read_request(w) : 0;
@@ -81,8 +80,7 @@ int relay_write_answers(struct record_thread *t)
 {
 	int err = 0;
 
-	FOR_WATCHES(w, t)
-	{
+	FOR_WATCHES (w, t) {
 		struct meta_relayed answered;
 		json_t *answer;
 

@@ -19,6 +19,20 @@ void volume_log(const struct volume *vol, bool warning, const char *fmt, ...)
 	vol->ops->log(vol->ctx, warning, vol->about, text);
 }
 
+void hub_log(const struct hub *h, const struct volume *vol, bool warning, const char *fmt, ...)
+{
+	char text[VOLUME_WHY_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	if (h->log)
+		h->log(warning, text);
+	else if (vol)
+		vol->ops->log(vol->ctx, warning, vol->about, text);
+}
+
 int volume_fail(struct volume *vol, int err, const char *what, const char *why)
 {
 	return text_why(vol->why, sizeof(vol->why), err, "%s: %s", what,

@@ -280,6 +280,7 @@ STUB(void, net_note_loss, (void)0, struct net *n, uint32_t peer)
 STUB(void, net_note_load, (void)0, struct net *n, uint32_t peer, const struct path_load *load)
 STUB(void, net_get_paths, (void)(*out = (struct net_paths){0}), const struct net *n, uint32_t peer,
      struct net_paths *out)
+STUB(bool, net_peer_is_added, false, const struct net *n, uint32_t peer)
 STUB(void, net_peer_release, (void)0, struct net *n, uint32_t peer)
 STUB(void, net_peer_check_neighbor, (void)0, struct net *n, uint32_t peer)
 STUB(void, net_flush, (void)0, struct net *n)

@@ -177,7 +177,9 @@ static bool disconnect_clients(struct export *x)
 {
 	bool is_done = true;
 
-	x->frontend_args.process_continues = worker_outlives_volume(x->worker);
+	x->frontend_args.process_continues =
+		worker_outlives_volume(x->worker) ||
+		(x->err == -EMEDIUMTYPE && x->args->awaits_promotion && !x->is_stopping);
 	FOR_FRONTENDS (f, x)
 		is_done &= !f->ops->disconnect || f->ops->disconnect(f->state);
 	return is_done;
@@ -199,10 +201,16 @@ static void begin_sync(struct export *x)
 		begin_close(x);
 }
 
+bool export_has_clients(struct export *x)
+{
+	return x->accepts && x->phase == EXPORT_SERVING && export_count_clients(x);
+}
+
 /* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
 static bool is_stop_awaited(struct export *x)
 {
-	return x->err || x->args->volume.maintenance || (x->accepts && export_count_clients(x));
+	return x->err || x->args->volume.maintenance || x->worker->is_exit_awaited ||
+	       export_has_clients(x);
 }
 
 static void begin_stop(struct export *x)

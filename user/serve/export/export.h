@@ -19,6 +19,7 @@ struct export_args {
 	struct volume_config volume; /* for maintenance: no NBD client is let in */
 	const char *export_name;     /* that NBD clients ask for; NULL = volume */
 	bool quiet;		     /* no log lines about what is normal */
+	bool awaits_promotion;	     /* the worker starts it again after a demotion */
 	void *ctx;
 	/* Once, when nothing else can keep it from starting. 0, or a logged error. May be NULL. */
 	int (*before_opening)(void *ctx);

@@ -113,13 +113,17 @@ static void start_xbd(const struct export *x, const char *word, const char *opti
 
 int export_plan_line(struct export *x)
 {
+	int err = line_path(x->line_path, sizeof(x->line_path), x->args->volume.conf->run_dir,
+			    LINE_EXPORT, x->args->volume.volume);
+
+	if (err)
+		return err;
 	x->line.path = x->line_path;
 	x->line.served = &x->served;
 	x->line.volume = x->args->volume.uuid;
 	if (x->args->volume.snapshot) /* its content is the same in every export */
 		memcpy(&x->line.id, &x->line.volume, sizeof(x->line.id));
-	return line_path(x->line_path, sizeof(x->line_path), x->args->volume.conf->run_dir,
-			 LINE_EXPORT, x->args->volume.volume);
+	return 0;
 }
 
 static void format_backend(const struct export *x, uint64_t line, char *buf, size_t size)
@@ -402,12 +406,12 @@ void export_drop_device(struct export *x)
 
 	if (!find_device(x, &d))
 		return;
-	export_warn(
-		x,
-		"/dev/%s cannot wait for the next export, because this process continues to serve "
-		"other volumes: removing that device; unmount its file systems and run xbd map "
-		"again",
-		d.name);
+	export_warn(x,
+		    "/dev/%s cannot wait for the next export, because this process continues to "
+		    "serve other volumes: %s; unmount its file systems and run xbd map again",
+		    d.name,
+		    geteuid() ? "remove that device with xbd unmap --force"
+			      : "removing that device");
 	memcpy(x->stale_backend, d.backend, sizeof(x->stale_backend));
 	start_xbd(x, "unmap", "--force", false);
 }

@@ -83,6 +83,7 @@ bool export_step(struct export *x);
 void export_stop(struct export *x);
 /* It has a ublk device, which only the end of the process can pass on to the next export. */
 bool export_needs_process(const struct export *x);
+bool export_has_clients(struct export *x);
 /* As waiting_report(), and also to the service manager. */
 void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/minmax.h"
 #include "base/time.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
@@ -68,17 +69,17 @@ int worker_check_request(const struct worker_request *r, char why[WORKER_WHY_MAX
 
 struct worker_volume *worker_find(const struct worker *w, const char *name)
 {
-	FOR_WORKER_VOLUMES(v, w)
-	if (!strcmp(v->name, name))
-		return v;
+	FOR_WORKER_VOLUMES (v, w)
+		if (!strcmp(v->name, name))
+			return v;
 	return NULL;
 }
 
 static struct worker_volume *find_failed(const struct worker *w)
 {
-	FOR_WORKER_VOLUMES(v, w)
-	if (v->phase == PHASE_FAILED)
-		return v;
+	FOR_WORKER_VOLUMES (v, w)
+		if (v->phase == PHASE_FAILED)
+			return v;
 	return NULL;
 }
 
@@ -118,10 +119,12 @@ int worker_remove(struct worker *w, const char *name, char why[WORKER_WHY_MAX])
 		return text_why(why, WORKER_WHY_MAX, -EBUSY,
 				"volume %s is mapped through ublk: run \"xbd unmap %s\" first",
 				name, name);
-	if (v->phase == PHASE_FAILED)
+	if (v->phase == PHASE_FAILED) {
+		w->linger_until = 0;
 		worker_volume_free(v);
-	else
+	} else {
 		worker_volume_stop(v);
+	}
 	return 0;
 }
 
@@ -146,8 +149,8 @@ static void tell_service(struct loop_task *t)
 
 	if (!w->cfg.is_for_many || w->daemon.stopping)
 		return;
-	FOR_WORKER_VOLUMES(v, w)
-	n[worker_volume_state(v)]++;
+	FOR_WORKER_VOLUMES (v, w)
+		n[worker_volume_state(v)]++;
 	snprintf(status, sizeof(status), "STATUS=volumes: %u, waiting: %u, failed: %u", w->nvolumes,
 		 n[WORKER_STARTING] + n[WORKER_WAITING], n[WORKER_FAILED]);
 	service_tell(status);
@@ -163,9 +166,16 @@ static void tell_service(struct loop_task *t)
 static void pass_signal_on(struct worker *w)
 {
 	w->signals = w->daemon.stopping + w->daemon.hurry;
-	FOR_WORKER_VOLUMES(v, w)
-	if (v->phase != PHASE_FAILED)
-		worker_volume_stop(v);
+	FOR_WORKER_VOLUMES (v, w) {
+		w->is_exit_awaited |= v->export && export_has_clients(v->export);
+		if (v->phase != PHASE_FAILED)
+			worker_volume_stop(v);
+	}
+}
+
+static bool lingers(const struct worker *w)
+{
+	return daemon_now(&w->daemon) < w->linger_until;
 }
 
 static int run_turn(struct daemon *d, bool may_sleep)
@@ -180,8 +190,13 @@ static int run_turn(struct daemon *d, bool may_sleep)
 		pass_signal_on(w);
 	loop_tasks_run(&w->tasks);
 	/* Send what all of them have for the nodes. */
-	daemon_wake_at(d, hub_flush(&w->hub));
+	daemon_wake_at(d, min_u64(hub_flush(&w->hub), lingers(w) ? w->linger_until : UINT64_MAX));
 	return err;
+}
+
+static bool is_needed(const struct worker *w)
+{
+	return w->nactive || (!w->daemon.stopping && (w->cfg.name || lingers(w)));
 }
 
 static void raise_limits(void)
@@ -194,6 +209,17 @@ static void raise_limits(void)
 	}
 	/* By default glibc raises this after a free(), and then touches large, sparse tables. */
 	(void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
+}
+
+static void log_for_hub(bool warning, const char *text)
+{
+	struct log_source *before = log_select(NULL);
+
+	if (warning)
+		log_warn("%s", text);
+	else
+		log_info("%s", text);
+	log_select(before);
 }
 
 int worker_new(struct worker **out, const struct worker_config *cfg)
@@ -214,6 +240,7 @@ int worker_new(struct worker **out, const struct worker_config *cfg)
 	err = daemon_start(&w->daemon, cfg->conf->spin_us);
 	if (err || !cfg->is_for_many)
 		return err;
+	w->hub.log = log_for_hub;
 	raise_limits();
 	loop_task_wake(&w->report);
 	return worker_listen(w);
@@ -223,7 +250,7 @@ int worker_run(struct worker *w)
 {
 	int err = 0;
 
-	while (!err && (w->nactive || (w->cfg.name && !w->daemon.stopping)))
+	while (!err && is_needed(w))
 		err = run_turn(&w->daemon, true);
 	return err ? log_failed(err, "event loop", NULL) : w->result;
 }

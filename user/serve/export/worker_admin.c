@@ -37,9 +37,9 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	uint64_t uptime_ms = (daemon_now(&w->daemon) - w->daemon.start_ns) / NS_MS;
 	json_t *reply = admin_json_head("worker", w->name, uptime_ms), *list = json_array();
 
-	FOR_WORKER_VOLUMES(v, w)
-	if (!*only || !strcmp(only, v->name))
-		json_array_append_new(list, describe_volume(v));
+	FOR_WORKER_VOLUMES (v, w)
+		if (!*only || !strcmp(only, v->name))
+			json_array_append_new(list, describe_volume(v));
 	json_object_set_new(reply, "volumes", list);
 	return reply;
 }

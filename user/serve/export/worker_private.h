@@ -23,6 +23,8 @@ struct worker {
 	struct admin *admin;
 	struct loop_task report; /* to the service manager */
 	bool is_ready, has_locked_memory;
+	bool is_exit_awaited;  /* by clients, which reconnect to the next process */
+	uint64_t linger_until; /* a command has yet to learn that a removal has failed */
 	int result;
 };
 

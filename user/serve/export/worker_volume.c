@@ -14,8 +14,9 @@
 #include "volume/notice.h"
 
 #define RETRY_NS NS_S
-#define RETRY_GAP_NS                                                                               \
-	(25 * NS_MS) /* between the retries of all volumes, so that they leave CPU time */
+/* Between the retries of all volumes, so that they leave CPU time. */
+#define RETRY_GAP_NS (25 * NS_MS)
+#define LINGER_NS    (2 * NS_S)
 
 static bool is_alone(const struct worker_volume *v)
 {
@@ -63,6 +64,8 @@ static void end_volume(struct worker_volume *v, int err)
 
 	if (is_alone(v) || (has_failed && !v->is_optional))
 		w->result = err;
+	if (has_failed && v->is_stopping)
+		w->linger_until = daemon_now(&w->daemon) + LINGER_NS;
 	w->nactive--;
 	loop_task_wake(&w->report);
 	loop_task_cancel(&v->task);
@@ -215,6 +218,7 @@ static void plan_export(struct worker_volume *v)
 	v->args = (struct export_args){
 		.volume = make_config(v),
 		.export_name = r->export_name ?: r->name,
+		.awaits_promotion = r->waits && !is_alone(v),
 		.ctx = r->ctx,
 		.before_opening = r->hooks ? r->hooks->before_opening : NULL,
 	};
@@ -270,7 +274,7 @@ static void finish_export(struct worker_volume *v)
 		err = -ERESTART;
 	}
 	/* It waits for a promotion. A single export exits, and its unit restarts it for that. */
-	if (err == -EMEDIUMTYPE && may_restart && !is_alone(v) && v->request.waits) {
+	if (err == -EMEDIUMTYPE && may_restart && v->args.awaits_promotion) {
 		v->look_up->stands_by = v->request.stands_by;
 		err = -ERESTART;
 	}

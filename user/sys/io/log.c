@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "sys/io/log.h"
 
+#include <poll.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -178,15 +179,23 @@ void log_warn(const char *fmt, ...)
 	va_end(ap);
 }
 
-void log_print_ready(const char *text)
+static void print_ready(const char *text)
 {
 	printf("ready %s\n", text);
 	fflush(stdout);
 }
 
+void log_print_ready(const char *text)
+{
+	if (poll(&(struct pollfd){.fd = STDOUT_FILENO, .events = POLLOUT}, 1, 0))
+		print_ready(text);
+	else
+		log_warn("ready %s (standard output is full)", text);
+}
+
 void log_ready(const char *text)
 {
-	log_print_ready(text);
+	print_ready(text);
 	service_tell("READY=1");
 }
 

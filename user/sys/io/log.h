@@ -59,7 +59,7 @@ int log_failed(int err, const char *what, const char *why);
  * for it (NOTIFY_SOCKET), tells systemd.
  */
 void log_ready(const char *text);
-/* Only the line. */
+/* Only the line. It goes to the log if printing it would block. */
 void log_print_ready(const char *text);
 
 #endif

@@ -288,6 +288,11 @@ bool net_peer_addr(const struct net *n, uint32_t peer, struct sockaddr_storage *
 	return true;
 }
 
+bool net_peer_is_added(const struct net *n, uint32_t peer)
+{
+	return peer < n->peers.count && n->peers.peer[peer].added && !n->peers.peer[peer].alias_of;
+}
+
 void net_peer_release(struct net *n, uint32_t peer)
 {
 	if (peer >= n->peers.count)

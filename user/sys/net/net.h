@@ -241,6 +241,8 @@ uint32_t net_peer_add(struct net *n, const struct sockaddr *addr, socklen_t len)
 /* All addresses of an added peer; its handle stands for each. store: zero = not known. */
 void net_peer_set_addresses(struct net *n, uint32_t peer, const struct addresses *list,
 			    const struct xbd_uuid *store);
+/* False for the handle of a further address. */
+bool net_peer_is_added(const struct net *n, uint32_t peer);
 /* An added peer may give its handle to another address from now on. */
 void net_peer_release(struct net *n, uint32_t peer);
 /* A peer is silent: let the kernel check which NIC has its address. */

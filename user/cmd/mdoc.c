@@ -23,6 +23,16 @@ void mdoc_text(FILE *f, const char *s, size_t len)
 	}
 }
 
+/* mandoc limits the bytes of a line, and a quote takes four. */
+static size_t escaped_length(const char *s, size_t len)
+{
+	size_t n = len;
+
+	for (size_t i = 0; i < len; i++)
+		n += s[i] == '"' ? 3 : 0;
+	return n;
+}
+
 /* A sentence ends its line, as mdoc wants it; lines are short. Empty lines are paragraphs. */
 void mdoc_prose(FILE *f, const char *s)
 {
@@ -33,7 +43,7 @@ void mdoc_prose(FILE *f, const char *s)
 		bool end = n && strchr(".;", s[n - 1]);
 		const char *next = s + n + strspn(s + n, " \n");
 
-		if (at && at + 1 + n > LINE_COLUMNS) {
+		if (at && at + 1 + escaped_length(s, n) > LINE_COLUMNS) {
 			fputc('\n', f);
 			at = 0;
 		} else if (at) {
@@ -41,7 +51,7 @@ void mdoc_prose(FILE *f, const char *s)
 			at++;
 		}
 		mdoc_text(f, s, n);
-		at += n;
+		at += escaped_length(s, n);
 		if (end || !*next || !strncmp(s + n, "\n\n", 2)) {
 			fputc('\n', f);
 			at = 0;

@@ -25,8 +25,10 @@ foreach t : [['test_node', 'xdp-node', []], ['test_node_native', 'xdp-node-nativ
         dependencies: [net, dep_cmocka]), args: packets_txt, suite: ['bpf'] + t[2], timeout: 180)
 endforeach
 
+test('ack-aggregation-table', executable('test-ackagg-table', 'test_ackagg_table.c', include_directories: inc,
+    dependencies: [net, dep_cmocka, dependency('threads')]), suite: ['bpf'] + slow, timeout: 300)
 test('ack-aggregation', executable('test-ackagg', 'test_ackagg.c', 'node_prog.c', bpf_skel['xdp_node'],
-    bpf_skel['ackagg'], include_directories: inc, dependencies: [net, dep_cmocka, dependency('threads')]),
+    bpf_skel['ackagg'], include_directories: inc, dependencies: [net, dep_cmocka]),
     suite: ['bpf'] + slow, timeout: 300)
 
 test('write-fan-out-damage', executable('test-fanout-damage', 'test_fanout_damage.c', 'node_prog.c',

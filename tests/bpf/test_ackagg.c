@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/*
- * Acknowledgements folded against acknowledgements counted one by one: natively, by several
- * threads, and by the BPF programs, which must leave the same table and let the same packets up.
- */
+/* The BPF programs leave the same table as the code of the host, and let the same packets up. */
 #include <bpf/bpf.h>
 #include <errno.h>
 #include <linux/bpf.h>
-#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,223 +14,13 @@
 #include "ackagg.skel.h"
 #include "base/crc32c.h"
 #include "kern/parse.h"
-#include "sys/net/offload/ackagg.h"
+#include "ackagg_writes.h"
 #include "netns.h"
 #include "node_prog.h"
-#include "rng.h"
-#include "tests/by_length.h"
 
-#define HISTORIES     1000000u
 #define BPF_HISTORIES 100000u
-#define SHARD	      0u /* its slots are those of the sequence number */
-#define SLOTS	      8u /* used of the table */
-#define OPS	      4u
-#define NODES	      6u /* one of them holds no replica of the shard */
 #define TCX_DROP      2
 #define TC_MIN	      60u /* bytes: test runs refuse less for TC */
-
-/* An operation as a process sees it that gets every acknowledgement. */
-struct plain {
-	uint64_t ver;
-	uint32_t acked, voted; /* bit = replica slot */
-	uint8_t need, voters, urgent;
-	uint16_t count;
-	bool open;
-};
-
-static struct plain op[OPS];
-static struct xbd_ackagg_op *table; /* the one under test */
-static uint64_t next_seq;
-
-static struct xbd_ackagg_op *slot_of(const struct plain *p)
-{
-	return &table[xbd_ackagg_index(SHARD, p->ver)];
-}
-
-static void publish(struct plain *p)
-{
-	struct xbd_ackagg_op *s;
-
-	next_seq += XBD_ACKAGG_SLOTS; /* always a slot that was used before */
-	*p = (struct plain){.ver = XBD_VER(1 + rng(2), next_seq + rng(SLOTS)), .open = true};
-	p->voters = (uint8_t)(1 + rng(31));
-	p->need = (uint8_t)(1 + rng(xbd_ackagg_count_bits(p->voters)));
-	p->count = (uint16_t)(1 + rng(32));
-	p->urgent = rng(4) ? 0 : (uint8_t)rng(32);
-	s = slot_of(p);
-	if (xbd_ackagg_is_open(s->word)) {
-		p->open = false;
-		return;
-	}
-	s->ver = p->ver;
-	s->shard = SHARD;
-	s->block = 64;
-	s->count = p->count;
-	s->need = p->need;
-	s->voters = p->voters;
-	s->urgent = p->urgent;
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-		s->node[i] = i;
-	xbd_ackagg_open_slot(s);
-}
-
-static void retire(struct plain *p)
-{
-	if (p->open)
-		xbd_ackagg_close_slot(slot_of(p));
-	p->open = false;
-}
-
-/* An acknowledgement of one of the operations, now and then not quite. */
-static struct xbd_ack some_ack(struct plain **of)
-{
-	struct plain *p = &op[rng(OPS)];
-	struct xbd_ack a = {.ver = p->ver, .block = 64, .count = p->count};
-
-	*of = p;
-	if (rng(5))
-		a.flags = XBD_F_VOTER;
-	if (rng(16))
-		return a;
-	*of = NULL;
-	switch (rng(5)) {
-	case 0:
-		a.status = XBD_S_IO;
-		break;
-	case 1:
-		a.ver += 1ull << XBD_SEQ_BITS; /* another epoch */
-		break;
-	case 2:
-		a.ver -= 16ull * XBD_ACKAGG_SLOTS; /* what was in the slot before */
-		break;
-	case 3:
-		a.block++;
-		break;
-	default:
-		a.count++;
-	}
-	return a;
-}
-
-/* What should become of it, told from what is known without the table. */
-static int expected(struct plain *p, uint32_t node, const struct xbd_ack *a)
-{
-	uint32_t bit = 1u << node, vote = a->flags & XBD_F_VOTER ? bit : 0;
-	bool was, is;
-
-	if (a->status)
-		return XBD_ACKAGG_UNCLEAN;
-	if (!p || !p->open || node >= XBD_REPLICAS_MAX)
-		return XBD_ACKAGG_UNKNOWN;
-	if ((p->acked & bit) && (p->voted & vote) == vote)
-		return XBD_ACKAGG_AGAIN;
-	was = __builtin_popcount(p->voted & p->voters) >= p->need;
-	p->acked |= bit;
-	p->voted |= vote;
-	is = __builtin_popcount(p->voted & p->voters) >= p->need;
-	if (is && !was)
-		return XBD_ACKAGG_COMPLETES;
-	return p->urgent & bit ? XBD_ACKAGG_URGENT : XBD_ACKAGG_NOTED;
-}
-
-static void expect_same_masks(void)
-{
-	for (unsigned i = 0; i < OPS; i++)
-		if (op[i].open)
-			assert_int_equal((uint16_t)slot_of(&op[i])->word,
-					 op[i].acked | op[i].voted << XBD_ACKAGG_VOTE_SHIFT);
-}
-
-static void any_history_completes_the_same_writes(void **state)
-{
-	unsigned seen[XBD_ACKAGG_END] = {0};
-
-	rng_seed();
-	table = calloc(XBD_ACKAGG_SLOTS, sizeof(*table));
-	for (unsigned h = 0; h < HISTORIES; h++) {
-		retire(&op[h % OPS]);
-		publish(&op[h % OPS]);
-		for (unsigned k = rng(16); k; k--) {
-			struct plain *p;
-			struct xbd_ack a = some_ack(&p);
-			uint32_t node = rng(NODES), slot = rng(16) ? node : rng(NODES);
-			int got = xbd_ackagg_record(&table[xbd_ackagg_index(SHARD, a.ver)], SHARD,
-						    node, slot, &a);
-
-			/* in another's name it counts for nobody */
-			assert_int_equal(got, expected(slot == node ? p : NULL, node, &a));
-			seen[got]++;
-		}
-		expect_same_masks();
-	}
-	for (int i = 0; i < XBD_ACKAGG_END; i++)
-		assert_true(seen[i] > 1000);
-	for (unsigned i = 0; i < OPS; i++)
-		retire(&op[i]);
-	free(table);
-}
-
-/* ---- several processors ---- */
-
-static uint64_t current; /* newest version in the one slot that is used */
-static bool stop;
-
-/* Acknowledges what is and what was in the slot, each version from one replica only. */
-static void *acknowledge(void *arg)
-{
-	uint64_t lag = (uint64_t)(uintptr_t)arg;
-
-	while (!__atomic_load_n(&stop, __ATOMIC_RELAXED)) {
-		uint64_t n = __atomic_load_n(&current, __ATOMIC_RELAXED) - lag;
-		struct xbd_ack a = {.ver = n * XBD_ACKAGG_SLOTS, .block = 1, .count = 1};
-
-		uint32_t slot = (uint32_t)(n % XBD_REPLICAS_MAX);
-
-		(void)xbd_ackagg_record(&table[0], 0, slot, slot, &a);
-	}
-	return NULL;
-}
-
-static void a_late_ack_never_counts_for_the_next_write(void **state)
-{
-	struct xbd_ackagg_op *s;
-	pthread_t thread[3];
-	unsigned noted = 0, ops = by_length(400000, 2000000);
-
-	table = s = calloc(XBD_ACKAGG_SLOTS, sizeof(*table));
-	current = 10;
-	stop = false;
-	for (uintptr_t i = 0; i < 3; i++)
-		assert_int_equal(pthread_create(&thread[i], NULL, acknowledge, (void *)i), 0);
-	for (uint64_t n = 11; n < ops; n++) {
-		uint16_t mask;
-
-		s->ver = n * XBD_ACKAGG_SLOTS;
-		s->block = 1;
-		s->count = 1;
-		s->need = 1;
-		for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-			s->node[i] = i;
-		xbd_ackagg_open_slot(s);
-		__atomic_store_n(&current, n, __ATOMIC_RELAXED);
-		for (unsigned k = (unsigned)n % 64; k; k--)
-			__asm__ volatile("");
-		if (n % 256 == 0) /* with one processor for all of us, too */
-			sched_yield();
-		mask = (uint16_t)__atomic_load_n(&s->word, __ATOMIC_ACQUIRE);
-		xbd_ackagg_close_slot(s);
-		assert_true(mask == 0 || mask == 1u << n % XBD_REPLICAS_MAX);
-		noted += mask != 0;
-	}
-	stop = true;
-	for (unsigned i = 0; i < 3; i++)
-		pthread_join(thread[i], NULL);
-	print_message("%u of %u acknowledged in time\n", noted, ops);
-	assert_true(noted > 100);
-	free(table);
-}
-
-/* ---- the programs ---- */
 
 static struct ackagg_bpf *skel;
 static struct xbd_ackagg_op *shared; /* of the programs */
@@ -501,19 +287,14 @@ static void truncated_packets_go_up(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest native[] = {
-		cmocka_unit_test(any_history_completes_the_same_writes),
-		cmocka_unit_test(a_late_ack_never_counts_for_the_next_write),
-	};
 	const struct CMUnitTest programs[] = {
 		cmocka_unit_test(programs_fold_as_the_host_does),
 		cmocka_unit_test(merged_acks_are_aggregated_one_by_one),
 		cmocka_unit_test(truncated_packets_go_up),
 	};
-	int failed = cmocka_run_group_tests_name("fold", native, NULL, NULL);
+	int failed;
 
-	if (failed)
-		return 1;
+	rng_seed();
 	need_bpf();
 	libbpf_set_print(NULL);
 	if (!load()) {

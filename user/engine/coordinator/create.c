@@ -6,7 +6,7 @@
 #include "engine/coordinator/read/fetch.h"
 #include "engine/coordinator/recovery/epoch.h"
 #include "engine/coordinator/recovery/members.h"
-#include "engine/coordinator/state/memory.h"
+#include "engine/coordinator/state/discard.h"
 #include "engine/coordinator/state/versions.h"
 #include "engine/coordinator/write/ackagg.h"
 

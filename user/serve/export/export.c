@@ -172,14 +172,22 @@ static uint64_t follow_device(struct export *x)
 	return export_follow_device(x);
 }
 
+/* Will the process still run after this volume has closed? */
+static bool is_outlived(const struct export *x)
+{
+	const struct worker *w = x->worker;
+
+	if (x->err == -EMEDIUMTYPE && x->args->awaits_promotion && !x->is_stopping)
+		return true;
+	return !w->daemon.stopping && (w->cfg.name || w->nactive > 1);
+}
+
 /* False = not yet. */
 static bool disconnect_clients(struct export *x)
 {
 	bool is_done = true;
 
-	x->frontend_args.process_continues =
-		worker_outlives_volume(x->worker) ||
-		(x->err == -EMEDIUMTYPE && x->args->awaits_promotion && !x->is_stopping);
+	x->frontend_args.process_continues = is_outlived(x);
 	FOR_FRONTENDS (f, x)
 		is_done &= !f->ops->disconnect || f->ops->disconnect(f->state);
 	return is_done;
@@ -271,6 +279,13 @@ static int open_sockets(struct export *x)
 	return err == -EADDRINUSE && may_retry ? -EAGAIN : err;
 }
 
+static void lock_memory(struct worker *w)
+{
+	if (!w->has_locked_memory || !w->cfg.is_for_many)
+		daemon_lock_memory(&w->daemon, w->cfg.is_for_many);
+	w->has_locked_memory = true;
+}
+
 /* The volume starts last: an export that cannot start must not have fenced another one. */
 static void try_to_start(struct export *x)
 {
@@ -298,7 +313,7 @@ static void try_to_start(struct export *x)
 		accept_clients(x);
 	if (cfg->snapshot)
 		handle_acquired(x);
-	worker_lock_memory(x->worker);
+	lock_memory(x->worker);
 	enter_phase(x, EXPORT_SERVING);
 }
 

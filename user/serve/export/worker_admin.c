@@ -3,11 +3,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/json_text.h"
 #include "control/admin/json.h"
-#include "engine/health/status.h"
 #include "serve/export/worker_private.h"
 #include "sys/config/paths.h"
 #include "sys/io/lock.h"
@@ -23,10 +23,12 @@ static json_t *describe_volume(const struct worker_volume *v)
 		WORKER_STATES(X)
 #undef X
 	};
+	char why[sizeof(v->why)];
 
-	return json_pack("{s:s, s:s, s:o*}", "volume", v->name, "state",
+	memcpy(why, v->why, sizeof(why));
+	return json_pack("{s:s, s:s, s:s*}", "volume", v->name, "state",
 			 words[worker_volume_state(v)], "reason",
-			 v->why[0] ? status_write_text(v->why) : NULL);
+			 why[0] ? text_sanitize(why) : NULL);
 }
 
 /* With "volume", it lists only that one. */
@@ -100,7 +102,8 @@ static int take_number(struct worker *w, char why[ADMIN_WHY_MAX])
 
 	if (!admin_path(path, sizeof(path), w->cfg.conf->run_dir, "worker", "1") &&
 	    !path_make_dir_of(path))
-		lock.fd = open(w->cfg.conf->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+		lock.fd =
+			open(w->cfg.conf->run_dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	is_locked = lock.fd >= 0 && !lock_take(&lock, LOCK_MS);
 	for (unsigned i = 1; err == -XBD_EINUSE && i <= NUMBERS_MAX; i++) {
 		snprintf(w->name, sizeof(w->name), "%u", i);

@@ -73,17 +73,13 @@ enum worker_state {
 		WORKER_STATE_END
 };
 
-/* worker.c */
+/* worker_set.c */
 struct worker_volume *worker_find(const struct worker *w, const char *name);
-/* A volume has opened. */
-void worker_lock_memory(struct worker *w);
-/* Will the process still run after this volume has closed? */
-bool worker_outlives_volume(const struct worker *w);
 
 /* worker_volume.c */
-/* `given` may be NULL. NULL = out of memory. */
-struct worker_volume *worker_volume_new(struct worker *w, const struct worker_request *r,
-					const struct export_args *given);
+/* `given` may be NULL. False = out of memory. */
+bool worker_volume_add(struct worker *w, const struct worker_request *r,
+		       const struct export_args *given);
 void worker_volume_stop(struct worker_volume *v);
 enum worker_state worker_volume_state(const struct worker_volume *v);
 /* Only one that has failed; the others free themselves. */

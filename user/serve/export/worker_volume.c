@@ -362,13 +362,13 @@ static bool make_look_up(struct worker_volume *v)
 	return true;
 }
 
-struct worker_volume *worker_volume_new(struct worker *w, const struct worker_request *r,
-					const struct export_args *given)
+bool worker_volume_add(struct worker *w, const struct worker_request *r,
+		       const struct export_args *given)
 {
 	struct worker_volume *v = calloc(1, sizeof(*v) + strlen(r->name) + 1);
 
 	if (!v)
-		return NULL;
+		return false;
 	v->worker = w;
 	v->request = *r;
 	v->request.name = memcpy(v->name, r->name, strlen(r->name) + 1);
@@ -378,7 +378,7 @@ struct worker_volume *worker_volume_new(struct worker *w, const struct worker_re
 	loop_task_init(&v->task, &w->tasks, run_volume);
 	if (!given && !make_look_up(v)) {
 		free(v);
-		return NULL;
+		return false;
 	}
 	list_append(&w->volumes, &v->link);
 	w->nvolumes++;
@@ -386,11 +386,11 @@ struct worker_volume *worker_volume_new(struct worker *w, const struct worker_re
 	loop_task_wake(&w->report);
 	if (!given) {
 		begin_look_up(v, LOOK_UP_QUICK_MS);
-		return v;
+		return true;
 	}
 	v->args = *given;
 	v->args.volume.hub = &w->hub;
 	v->args.volume.task = &v->task;
 	open_export(v);
-	return v;
+	return true;
 }

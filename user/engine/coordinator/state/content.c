@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "engine/coordinator/state/memory.h"
+#include "engine/coordinator/state/discard.h"
 #include "engine/coordinator/state/versions.h"
 
 static void clear_bitmap(const struct co_shard *sh, uint64_t *map)

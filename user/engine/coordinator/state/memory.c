@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/coordinator/state/memory.h"
 
+#include "engine/coordinator/state/discard.h"
 #include <string.h>
 
 #include "engine/coordinator/state/versions.h"

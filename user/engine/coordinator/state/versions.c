@@ -2,7 +2,7 @@
 #include "engine/coordinator/state/versions.h"
 
 #include "engine/coordinator/state/dirty.h"
-#include "engine/coordinator/state/memory.h"
+#include "engine/coordinator/state/discard.h"
 #include "engine/coordinator/state/slots.h"
 
 #define SHARD_KEYS (XBD_BLOCKS_END / XBD_REGION_BLOCKS)

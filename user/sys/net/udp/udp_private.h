@@ -105,5 +105,15 @@ int udp_rx_add(struct udp *u, uint8_t socket);
 void udp_rx_remove(struct udp *u, uint8_t socket);
 int udp_tx_init(struct udp *u);
 void udp_tx_free(struct udp *u);
+/* Their headers and bodies stay, for sends that are queued later. */
+void udp_flush_messages(struct udp *u);
+
+/* Packets of a queued message: a header and a body each, or one vector of headers alone. */
+static inline unsigned udp_count_packets(const struct msghdr *m)
+{
+	if (m->msg_iovlen == 1)
+		return (unsigned)(m->msg_iov->iov_len / sizeof(struct xbd_hdr));
+	return (unsigned)m->msg_iovlen / 2;
+}
 
 #endif

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+/* Encodes messages, and joins them into as few sends as possible. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
@@ -7,7 +8,6 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "base/probe.h"
 #include "sys/net/udp/udp_private.h"
 
 #define FRAGS_MAX     XBD_OP_UNITS
@@ -19,9 +19,6 @@ _Static_assert(BARE_BYTES <= UDP_COPY_MAX, "they take the place of a body in the
 _Static_assert(FRAGS_MAX <= UDP_HDRS, "one message always fits an empty queue");
 #define SEALED_MAX (XBD_OP_BLOCKS * XBD_BLOCK_SIZE + FRAGS_MAX * (uint32_t)sizeof(struct xbd_seal))
 _Static_assert(UDP_COPY_MAX <= UDP_ARENA && SEALED_MAX <= UDP_ARENA, "and so does its body");
-
-/* All packets that are queued leave. */
-XBD_PROBE_DEFINE(net_leave);
 
 int udp_tx_init(struct udp *u)
 {
@@ -38,125 +35,6 @@ void udp_tx_free(struct udp *u)
 bool udp_pending(const struct udp *u)
 {
 	return u->tx.nmsgs != 0;
-}
-
-/* Packets of a queued message: a header and a body each, or one vector of headers alone. */
-static unsigned count_packets(const struct msghdr *m)
-{
-	if (m->msg_iovlen == 1)
-		return (unsigned)(m->msg_iov->iov_len / sizeof(struct xbd_hdr));
-	return (unsigned)m->msg_iovlen / 2;
-}
-
-static void count_sent(struct udp *u, const struct mmsghdr *m)
-{
-	u->count->tx_packets += count_packets(&m->msg_hdr);
-	u->count->tx_bytes += m->msg_len;
-}
-
-/* Send the packets of a message one by one, since the path or device cannot segment. */
-static void send_singly(struct udp *u, const struct msghdr *m)
-{
-	const struct udp_control *control = m->msg_control;
-	bool bare = m->msg_iovlen == 1;
-
-	for (size_t i = 0; i < count_packets(m); i++) {
-		struct iovec header = {(struct xbd_hdr *)m->msg_iov->iov_base + (bare ? i : 0),
-				       sizeof(struct xbd_hdr)};
-		struct msghdr one = {.msg_name = m->msg_name,
-				     .msg_namelen = m->msg_namelen,
-				     .msg_iov = bare ? &header : m->msg_iov + 2 * i,
-				     .msg_iovlen = bare ? 1 : 2,
-				     .msg_control = m->msg_control,
-				     .msg_controllen = control->source_len};
-		ssize_t n = sendmsg(u->fd[control->socket], &one, MSG_NOSIGNAL);
-
-		u->count->tx_calls++;
-		if (n < 0) {
-			u->count->tx_dropped++;
-			continue;
-		}
-		u->count->tx_packets++;
-		u->count->tx_bytes += (uint64_t)n;
-	}
-}
-
-/* Is the message for several replicas? */
-static bool is_shared(const struct msghdr *m)
-{
-	const struct xbd_hdr *h = m->msg_iov->iov_base;
-
-	return h->type == XBD_T_WRITE && h->ver2;
-}
-
-/* Of the messages from `at` on, how many leave by the same socket? */
-static unsigned count_alike(const struct udp *u, unsigned at)
-{
-	unsigned end = u->sockets > 1 ? at + 1 : u->tx.nmsgs;
-
-	while (end < u->tx.nmsgs && u->tx.control[end].socket == u->tx.control[at].socket)
-		end++;
-	return end - at;
-}
-
-/* The kernel has refused the first unsent message. Returns how many messages are dealt with. */
-static unsigned handle_refusal(struct udp *u, unsigned at, int err)
-{
-	const struct msghdr *m = &u->tx.msg[at].msg_hdr;
-	bool plain = m->msg_controllen == u->tx.control[at].source_len;
-
-	if (err == EINTR)
-		return 0;
-	if (err == EAGAIN || err == EWOULDBLOCK) {
-		/* congested for longer than we wait: the receivers will ask again */
-		for (unsigned i = at, end = at + count_alike(u, at); i < end; i++)
-			u->count->tx_dropped += count_packets(&u->tx.msg[i].msg_hdr);
-		return count_alike(u, at);
-	}
-	if (!plain && (err == EIO || err == EINVAL || err == EMSGSIZE)) {
-		if (err == EIO) {
-			u->tx.gso = false;
-			u->tx.gso_refused = true;
-		} else if (is_shared(m)) { /* too long for the path: only fragments of it arrive */
-			u->tx.shared_refused = true;
-		}
-		send_singly(u, m);
-		return 1;
-	}
-	if (err == EPERM)
-		u->ops->refused(u->ctx, m->msg_name);
-	u->count->tx_dropped += count_packets(m);
-	return 1;
-}
-
-static void flush_messages(struct udp *u)
-{
-	struct udp_tx *tx = &u->tx;
-	unsigned at = 0;
-
-	if (tx->nmsgs)
-		XBD_PROBE(net_leave);
-	while (at < tx->nmsgs) {
-		int n = sendmmsg(u->fd[tx->control[at].socket], tx->msg + at, count_alike(u, at),
-				 MSG_NOSIGNAL);
-
-		u->count->tx_calls++;
-		if (n <= 0) {
-			at += handle_refusal(u, at, errno);
-			continue;
-		}
-		for (int i = 0; i < n; i++)
-			count_sent(u, &tx->msg[at + (unsigned)i]);
-		at += (unsigned)n;
-	}
-	tx->nmsgs = tx->lane[0].end = tx->lane[1].end = 0;
-}
-
-void udp_flush(struct udp *u)
-{
-	flush_messages(u);
-	u->tx.nhdrs = u->tx.lane[0].niov = u->tx.lane[1].niov = 0;
-	u->tx.used = 0;
 }
 
 static bool is_sealed(const struct xbd_send *s, const struct xbd_keyring *kr)
@@ -277,7 +155,7 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 	struct msghdr *m;
 
 	if (tx->nmsgs == UDP_MSGS)
-		flush_messages(u);
+		udp_flush_messages(u);
 	m = &tx->msg[tx->nmsgs].msg_hdr;
 	*m = (struct msghdr){
 		.msg_name = (void *)&to->sa,
@@ -333,7 +211,7 @@ static bool append_to_last(struct udp_tx *tx, const struct udp_lane *lane,
 
 		if ((m->msg_name != &to[i]->sa && !b->group) ||
 		    m->msg_iov + m->msg_iovlen != b->iov ||
-		    count_packets(m) + b->n > packets_per_send(tx, b))
+		    udp_count_packets(m) + b->n > packets_per_send(tx, b))
 			return false;
 	}
 	for (unsigned i = first; i < lane->end; i++) {
@@ -374,7 +252,7 @@ static struct msghdr *find_bare(struct udp_tx *tx, const struct peer *to)
 		const struct xbd_hdr *h = m->msg_iov->iov_base;
 
 		if (m->msg_name == &to->sa && m->msg_iovlen == 1 && may_join(h->type))
-			return count_packets(m) < BARE_PER_SEND ? m : NULL;
+			return udp_count_packets(m) < BARE_PER_SEND ? m : NULL;
 	}
 	return NULL;
 }
@@ -392,7 +270,7 @@ static void queue_bare(struct udp *u, const struct peer *to, const struct bundle
 		return;
 	}
 	all = m->msg_iov;
-	if (count_packets(m) == 1) {
+	if (udp_count_packets(m) == 1) {
 		XBD_ASSERT(tx->used + BARE_BYTES <= UDP_ARENA);
 		all->iov_base = memcpy(tx->arena + tx->used, all->iov_base, all->iov_len);
 		tx->used += BARE_BYTES;

@@ -50,7 +50,7 @@ def stay():
 
 def never_reads(path):
     client = Client(path, b"")
-    client.s.sendall(b"".join(struct.pack(">IHHQQI", REQUEST, 0, READ, n, 0, 1 << 20) for n in range(256)))
+    client.s.sendall(b"".join(struct.pack(">IHHQQI", REQUEST, 0, READ, n, 0, 64 << 10) for n in range(1024)))
     client.s.recv(1, socket.MSG_PEEK)
     stay()
 

@@ -137,8 +137,10 @@ static void end_period(struct co *co)
 
 	if (!s->direct_rate) {
 		s->last_rate = rate;
+		/* Many volumes write in bursts, and only some of those leave a backlog. */
 		if (4 * s->short_queues >= 3 * s->samples &&
-		    (co->now < s->own_until || s->score >= SCORE_TRIAL) && co->now >= s->trial_at) {
+		    (s->period_at < s->own_until || s->score >= SCORE_TRIAL) &&
+		    co->now >= s->trial_at) {
 			s->direct_rate = rate;
 			s->trial_at = co->now + max_u64(s->trial_ns, HOLD_NS);
 			s->backoff_ns = min_u64(max_u64(8 * s->backoff_ns, BACKOFF_NS), LONGEST_NS);

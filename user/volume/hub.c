@@ -324,6 +324,14 @@ bool hub_has_work(const struct hub *h)
 	return false;
 }
 
+bool hub_defer_flush(struct hub *h)
+{
+	FOR_LANES (l, h)
+		if (!net_defer_flush(l->net))
+			return false;
+	return true;
+}
+
 /* Returns when to come again. */
 static uint64_t follow_keys(struct hub_lane *l)
 {

@@ -6,7 +6,8 @@
  * A socket is one flow, which takes one link of a bond and one network. Where there are several, a
  * hub for many volumes therefore has a few lanes, and each volume stays on one.
  *
- * A turn: loop_receive, hub_receive, the steps of each volume that has work, hub_flush.
+ * A turn: loop_receive, hub_receive, the steps of each volume that has work, hub_flush. After
+ * hub_defer_flush, the first three may be repeated.
  */
 #ifndef XBD_VOLUME_HUB_H
 #define XBD_VOLUME_HUB_H
@@ -85,6 +86,8 @@ struct lock_keeper *hub_holds(struct hub *h);
 void hub_receive(struct hub *h);
 /* What the volumes have for the nodes leaves. Returns when the next turn is due. */
 uint64_t hub_flush(struct hub *h);
+/* May their messages wait for another reception? If not, hub_flush must precede that. */
+bool hub_defer_flush(struct hub *h);
 /* The turn must not wait for an event. */
 bool hub_has_work(const struct hub *h);
 

@@ -11,8 +11,9 @@
 #include "serve/export/worker_private.h"
 #include "sys/io/service.h"
 
-#define READY_NS   (10 * NS_S) /* a volume that starts for longer must not fail the unit */
-#define MMAP_BYTES (128 << 10)
+#define READY_NS     (10 * NS_S) /* a volume that starts for longer must not fail the unit */
+#define BATCH_ROUNDS 4u
+#define MMAP_BYTES   (128 << 10)
 
 static void tell_service(struct loop_task *t)
 {
@@ -52,18 +53,35 @@ static bool lingers(const struct worker *w)
 	return daemon_now(&w->daemon) < w->linger_until;
 }
 
+/* Messages of nodes and requests of clients wake their volumes. */
+static int serve_events(struct worker *w, bool may_sleep)
+{
+	int err = loop_receive(&w->daemon.loop, may_sleep);
+
+	hub_receive(&w->hub);
+	if (w->daemon.stopping && w->signals != 1u + w->daemon.hurry)
+		pass_signal_on(w);
+	loop_tasks_run(&w->tasks);
+	return err;
+}
+
+/* Replies to clients leave first. Requests that have come by then join a short batch. */
+static bool can_batch_grow(struct worker *w)
+{
+	struct loop *l = &w->daemon.loop;
+
+	return loop_now(l) < w->hub.blocks.shared_until && hub_has_work(&w->hub) &&
+	       !loop_submit(l) && loop_has_events(l) && hub_defer_flush(&w->hub);
+}
+
 static int run_turn(struct daemon *d, bool may_sleep)
 {
 	struct worker *w = container_of(d, struct worker, daemon);
-	/* Receive: messages of nodes and requests of clients wake their volumes. */
-	int err = loop_receive(&d->loop, may_sleep && !loop_tasks_are_ready(&w->tasks) &&
-						 !hub_has_work(&w->hub));
+	int err = serve_events(w, may_sleep && !loop_tasks_are_ready(&w->tasks) &&
+					  !hub_has_work(&w->hub));
 
-	hub_receive(&w->hub);
-	if (d->stopping && w->signals != 1u + d->hurry)
-		pass_signal_on(w);
-	loop_tasks_run(&w->tasks);
-	/* Send what all of them have for the nodes. */
+	for (unsigned i = 0; !err && i < BATCH_ROUNDS && can_batch_grow(w); i++)
+		err = serve_events(w, false);
 	daemon_wake_at(d, min_u64(hub_flush(&w->hub), lingers(w) ? w->linger_until : UINT64_MAX));
 	return err;
 }

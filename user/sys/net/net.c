@@ -335,6 +335,11 @@ void net_flush(struct net *n)
 	udp_flush(n->udp);
 }
 
+bool net_defer_flush(struct net *n)
+{
+	return udp_defer_flush(n->udp);
+}
+
 uint64_t net_backlog(const struct net *n)
 {
 	uint64_t bytes = udp_backlog(n->udp);

@@ -256,6 +256,8 @@ bool net_peer_addr(const struct net *n, uint32_t peer, struct sockaddr_storage *
  */
 void net_send(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s);
 void net_flush(struct net *n);
+/* May the queue wait for more messages? Not if it is long. If so, its data has been copied. */
+bool net_defer_flush(struct net *n);
 /*
  * The transport's part of a turn of loop_turn is these two: net_receive hands over what AF_XDP
  * sockets hold beside what woke the loop, net_flush sends. A turn that begins with loop_receive

@@ -204,6 +204,26 @@ static void small_writes_of_one_turn_are_one_send_to_each_peer(void **state)
 	stop(&f);
 }
 
+static void only_a_short_queue_is_deferred_and_its_data_is_copied(void **state)
+{
+	struct xbd_send s = write_request(1);
+	uint8_t reused[XBD_BLOCK_SIZE];
+	struct fixture f;
+
+	assert_true(start(&f, AF_INET, 1024));
+	s.body = memcpy(reused, data, sizeof(reused));
+	s.body_stays = true;
+	net_send(f.client.net, &f.to_store, 1, &s);
+	assert_true(net_defer_flush(f.client.net));
+	memset(reused, 0, sizeof(reused));
+	run_until(&f.loop, &f.store, 4);
+	assert_memory_equal(f.store.data, data, sizeof(reused));
+	for (unsigned i = 0; i < 16; i++)
+		net_send(f.client.net, &f.to_store, 1, &s);
+	assert_false(net_defer_flush(f.client.net));
+	stop(&f);
+}
+
 /* Fan-out and the relay send to the remote replicas first, and then to the local one. */
 static void writes_to_a_local_and_a_remote_peer_are_one_send_to_each(void **state)
 {
@@ -371,6 +391,7 @@ int main(void)
 		cmocka_unit_test(fragments_that_are_there_already_are_not_sent),
 		cmocka_unit_test(many_messages_of_one_turn_leave_in_few_calls),
 		cmocka_unit_test(small_writes_of_one_turn_are_one_send_to_each_peer),
+		cmocka_unit_test(only_a_short_queue_is_deferred_and_its_data_is_copied),
 		cmocka_unit_test(writes_to_a_local_and_a_remote_peer_are_one_send_to_each),
 		cmocka_unit_test(reads_of_one_turn_are_few_sends_to_each_peer),
 		cmocka_unit_test(acks_of_several_shards_are_one_send),

@@ -99,6 +99,8 @@ bool udp_shared_refused(const struct udp *u);
 /* Packets have another length from now on: try again to send one for several replicas. */
 void udp_shared_again(struct udp *u);
 void udp_flush(struct udp *u);
+/* As net_defer_flush. */
+bool udp_defer_flush(struct udp *u);
 bool udp_pending(const struct udp *u);
 
 #endif

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Hands the queued sends to the kernel, and handles those that it refuses. */
 #include <errno.h>
+#include <string.h>
 
 #include "base/probe.h"
 #include "sys/net/udp/udp_private.h"
+
+#define FULL_BATCH 64u /* packets: about one GSO send */
 
 /* All packets that are queued leave. */
 XBD_PROBE_DEFINE(net_leave);
@@ -117,4 +120,36 @@ void udp_flush(struct udp *u)
 	udp_flush_messages(u);
 	u->tx.nhdrs = u->tx.lane[0].niov = u->tx.lane[1].niov = 0;
 	u->tx.used = 0;
+}
+
+static bool is_within(const void *p, const void *start, size_t bytes)
+{
+	return (uintptr_t)p - (uintptr_t)start < bytes;
+}
+
+static bool copy_if_borrowed(struct udp *u, struct iovec *v)
+{
+	size_t bytes = (v->iov_len + 63u) & ~63u;
+	struct udp_tx *tx = &u->tx;
+
+	if (is_within(v->iov_base, tx->hdr, sizeof(tx->hdr)) ||
+	    is_within(v->iov_base, tx->arena, UDP_ARENA))
+		return true;
+	if (tx->used + bytes > UDP_ARENA)
+		return false;
+	v->iov_base = memcpy(tx->arena + tx->used, v->iov_base, v->iov_len);
+	tx->used += bytes;
+	u->count->copied_bytes += v->iov_len;
+	return true;
+}
+
+bool udp_defer_flush(struct udp *u)
+{
+	if (u->tx.nhdrs >= FULL_BATCH)
+		return false;
+	for (struct udp_lane *lane = u->tx.lane; lane < u->tx.lane + 2; lane++)
+		for (unsigned i = 0; i < lane->niov; i++)
+			if (!copy_if_borrowed(u, &lane->iov[i]))
+				return false;
+	return true;
 }

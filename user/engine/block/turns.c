@@ -5,8 +5,8 @@
  * size. Without credit, a channel waits as it would for a buffer.
  *
  * A request needs about four iterations, so a shallow queue would wait for four turns of a deep
- * one. Beside a shallow queue, a volume that wants more therefore pauses for as long as its turn
- * took.
+ * one. Beside a shallow queue, a volume that wants more therefore pauses for some times as long as
+ * its turn took: its ACKs and replies take their time in the pause, too.
  */
 #include "base/minmax.h"
 #include "engine/block/private.h"
@@ -17,7 +17,8 @@
 #define ALONE_CREDIT  (16 * SHARED_CREDIT)
 #define SHARED_NS     (100 * NS_MS)
 #define SHALLOW_PARTS 4u
-#define PAUSES	      8u /* for each request; a number suits slow and fast hosts alike */
+#define PAUSES	      2u /* for each request; a number suits slow and fast hosts alike */
+#define PAUSE_TURNS   3u
 #define PAUSE_MAX_NS  (10 * NS_MS)
 
 void blk_turns_init(struct blk *b)
@@ -70,7 +71,8 @@ void blk_end_turn(struct blk *b)
 	if (t->credit != t->granted)
 		note_use(b, now_ns);
 	else if (!t->resume_at) /* its messages have been sent meanwhile, which takes the longest */
-		t->resume_at = now_ns + min_u64(now_ns - t->paused_ns, PAUSE_MAX_NS);
+		t->resume_at =
+			now_ns + min_u64(PAUSE_TURNS * (now_ns - t->paused_ns), PAUSE_MAX_NS);
 	if (t->resume_at != UINT64_MAX && (!t->resume_at || now_ns < t->resume_at)) {
 		t->credit = t->granted = 0;
 		t->favored = NULL;

@@ -109,15 +109,13 @@ static uint64_t take_turn_beside_a_shallow_queue(uint64_t turn_ns)
 	return pause_ns;
 }
 
-static void a_deep_queue_leaves_half_of_the_time_to_a_shallow_one(void **state)
+static void a_deep_queue_pauses_beside_a_shallow_one(void **state)
 {
 	begin_sharing();
 	use_other_volume();
 	submit_writes(&a, DEPTH, 4096);
-	assert_int_equal(take_turn_beside_a_shallow_queue(200000), 200000);
+	assert_int_equal(take_turn_beside_a_shallow_queue(200000), 600000);
 	assert_int_equal(take_turn_beside_a_shallow_queue(50 * NS_MS), 10 * NS_MS);
-	for (unsigned i = 0; i < 6; i++)
-		take_turn_beside_a_shallow_queue(1000);
 	/* The other volume's request may hang. */
 	assert_int_equal(turn(), 16);
 	assert_int_equal(turn(), 16);
@@ -167,7 +165,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		TEST(a_volume_alone_keeps_large_batches),
 		TEST(a_deep_queue_yields_while_another_volume_is_busy),
-		TEST(a_deep_queue_leaves_half_of_the_time_to_a_shallow_one),
+		TEST(a_deep_queue_pauses_beside_a_shallow_one),
 		TEST(a_large_request_is_issued_part_by_part),
 		TEST(a_client_that_always_comes_first_starves_no_other),
 		TEST(a_channel_may_close_while_it_waits_for_its_turn),

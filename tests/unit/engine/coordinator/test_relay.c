@@ -171,6 +171,7 @@ static struct delay {
 	uint64_t queue_ms, pong_ms;
 	unsigned run_percent, wait_percent; /* of this host's thread */
 	uint64_t flushed_backlog;	    /* drains before the next write */
+	struct co *neighbor;		    /* has written last */
 } delay;
 static uint64_t pong_at;
 
@@ -201,6 +202,7 @@ static bool starts_the_relay(struct world *w, struct delay d)
 		w->backlog = 0;
 		for (uint32_t node = 0; node < NODES; node++)
 			co_writes_to(w->co, node)->queue_ns = d.queue_ms * MS;
+		w->co->lane->relay.writer = d.neighbor ?: w->co->lane->relay.writer;
 		world_submit(w, CO_WRITE, 0, 8 * BLOCK, 1);
 		w->backlog = d.flushed_backlog;
 		co_lane_note_flushed(w->co->lane);
@@ -217,6 +219,15 @@ static void a_busy_host_does_not_start_the_relay(void **state)
 
 	d.flushed_backlog = 8 * BLOCK; /* on a fast NIC, not yet reported as sent */
 	assert_false(starts_the_relay(*state, d));
+}
+
+static void a_busy_host_with_several_volumes_tries_the_relay(void **state)
+{
+	static struct co other;
+	struct delay d = {.queue_ms = 8, .pong_ms = 8, .run_percent = 30, .wait_percent = 65};
+
+	d.neighbor = &other;
+	assert_true(starts_the_relay(*state, d));
 }
 
 static void busy_nodes_do_not_start_the_relay(void **state)
@@ -418,6 +429,7 @@ int main(void)
 		T(a_relay_that_is_not_faster_is_tried_ever_less_often),
 		T(a_faster_relay_ends_with_the_load),
 		T(a_busy_host_does_not_start_the_relay),
+		T(a_busy_host_with_several_volumes_tries_the_relay),
 		T(busy_nodes_do_not_start_the_relay),
 		T(the_full_link_of_a_busy_host_starts_the_relay),
 		T(a_long_queue_on_a_busy_host_needs_no_trial),

@@ -57,6 +57,7 @@ struct co_relay_switch {
 	uint8_t node;			/* ... on the path to this node of it, among others */
 	uint64_t unchecked;		/* bytes written into it since the last flush that looked */
 	uint32_t samples, short_queues; /* of the period in which a rate is measured */
+	bool has_many_writers;		/* ... in that period */
 	uint64_t last_rate;		/* bytes per ms in the last period of direct writes */
 	uint64_t own_until;		/* queues count as those of this host's link */
 	uint64_t period_at, period_bytes;

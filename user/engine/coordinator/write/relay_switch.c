@@ -127,6 +127,17 @@ static void start_period(struct co *co)
 	s->period_at = co->now;
 	s->period_bytes = co->lane->write_bytes;
 	s->samples = s->short_queues = 0;
+	s->has_many_writers = false;
+}
+
+/*
+ * Writes come in bursts, and only some of those leave a backlog. Many volumes can also fill their
+ * one thread with sending copies, which hides a full link. Relaying relieves that thread, too.
+ */
+static bool may_relaying_help(const struct co_relay_switch *s)
+{
+	return 4 * s->short_queues >= 3 * s->samples &&
+	       (s->period_at < s->own_until || s->score >= SCORE_TRIAL || s->has_many_writers);
 }
 
 static void end_period(struct co *co)
@@ -137,10 +148,7 @@ static void end_period(struct co *co)
 
 	if (!s->direct_rate) {
 		s->last_rate = rate;
-		/* Many volumes write in bursts, and only some of those leave a backlog. */
-		if (4 * s->short_queues >= 3 * s->samples &&
-		    (s->period_at < s->own_until || s->score >= SCORE_TRIAL) &&
-		    co->now >= s->trial_at) {
+		if (may_relaying_help(s) && co->now >= s->trial_at) {
 			s->direct_rate = rate;
 			s->trial_at = co->now + max_u64(s->trial_ns, HOLD_NS);
 			s->backoff_ns = min_u64(max_u64(8 * s->backoff_ns, BACKOFF_NS), LONGEST_NS);
@@ -193,6 +201,7 @@ static void take_sample(const struct co_shard *sh, uint8_t slots)
 				   : discount_own_cpu(sh->co, s->probe.prompt ? 0 : queue_ns);
 
 	s->has_queue = queue_ns >= SHORT_QUEUE_NS;
+	s->has_many_writers |= s->writer && s->writer != sh->co;
 	s->writer = sh->co;
 	s->node = sh->replica[__builtin_ctz(slots)].node;
 	s->queued = has_backlog(sh, slots) ? (uint8_t)min_u64(s->queued + 1, QUEUE_SAMPLES) : 0;

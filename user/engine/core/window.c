@@ -73,14 +73,20 @@ static void leave_queue(struct window_share *s, uint64_t now)
 
 static void renew_claim(struct window_share *s)
 {
-	s->asked_in = (uint32_t)s->user->pass;
+	s->asked_in = (uint16_t)s->user->pass;
 	if (!list_is_linked(&s->claim))
 		list_append(&s->user->claims, &s->claim);
 }
 
-static void join_queue(struct window_share *s, uint32_t bytes)
+static void keep_place(struct window_share *s)
 {
 	renew_claim(s);
+	s->queued_in = s->asked_in;
+}
+
+static void join_queue(struct window_share *s, uint32_t bytes)
+{
+	keep_place(s);
 	if (list_is_linked(&s->queue))
 		return;
 	list_append(&s->window->queue, &s->queue);
@@ -99,8 +105,10 @@ static void drop_claim(struct window_share *s)
 void window_drop_unused_claims(struct window_user *u)
 {
 	LIST_FOR_EACH_SAFE (struct window_share, s, &u->claims, claim)
-		if (s->asked_in != (uint32_t)u->pass)
+		if (s->asked_in != (uint16_t)u->pass)
 			drop_claim(s);
+		else if (s->queued_in != (uint16_t)u->pass) /* its credit is enough now */
+			leave_queue(s, 0);
 }
 
 static void park(struct window_share *s)
@@ -185,10 +193,13 @@ bool window_ask(struct window_share *s, uint64_t now, uint32_t bytes, uint32_t e
 
 	if (is_sparse(s, bytes + extra))
 		return true;
-	if (s->credit >= bytes ||
-	    (s->continues && !window_is_due(s->user, now, find_paced_time(s)))) {
+	if (s->credit >= bytes) {
 		renew_claim(s);
-		return s->credit >= bytes;
+		return true;
+	}
+	if (s->continues && !window_is_due(s->user, now, find_paced_time(s))) {
+		keep_place(s);
+		return false;
 	}
 	if (s->continues)
 		leave_queue(s, now);
@@ -215,7 +226,7 @@ bool window_ask_to_continue(struct window_share *s, uint64_t now)
 
 	if (!at || window_is_due(s->user, now, at + STALL_NS))
 		return true;
-	renew_claim(s);
+	keep_place(s);
 	if (!s->continues) {
 		if (list_is_linked(&s->queue))
 			unqueue(s);

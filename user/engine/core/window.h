@@ -41,7 +41,8 @@ struct window_share {
 	uint64_t in_flight, progress_at; /* as in struct congestion */
 	uint64_t parked;		 /* of in_flight: bytes that the window does not count */
 	uint64_t first_since;		 /* it has headed the queue of a full window; 0 = no */
-	uint32_t asked_in;		 /* the last pass that needed its claim */
+	uint16_t asked_in;		 /* the last pass that needed its claim */
+	uint16_t queued_in;		 /* ... and its place in the queue */
 	uint32_t wanted;		 /* bytes, while it is queued */
 	uint32_t credit;		 /* what remains of its turn */
 	bool continues;			 /* it is queued for the rest of a message */

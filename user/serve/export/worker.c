@@ -88,7 +88,7 @@ static int run_turn(struct daemon *d, bool may_sleep)
 
 static bool is_needed(const struct worker *w)
 {
-	return w->nactive || (!w->daemon.stopping && (w->cfg.name || lingers(w)));
+	return w->nactive || lingers(w) || (w->cfg.name && !w->daemon.stopping);
 }
 
 static void raise_limits(void)

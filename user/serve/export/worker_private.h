@@ -39,6 +39,7 @@ struct worker_volume {
 	struct worker_request request;
 	char label[XBD_NAME_MAX + 1]; /* its name in paths and in the log */
 	bool is_stopping;
+	bool is_removed;  /* ... by a command, which waits for the result */
 	bool is_optional; /* a failure is only for the command that has added it */
 	struct export_args args;
 

@@ -114,6 +114,7 @@ int worker_remove(struct worker *w, const char *name, char why[WORKER_WHY_MAX])
 		w->linger_until = 0;
 		worker_volume_free(v);
 	} else {
+		v->is_removed = true;
 		worker_volume_stop(v);
 	}
 	return 0;

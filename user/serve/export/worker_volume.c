@@ -50,10 +50,22 @@ static void drop_look_up(struct worker_volume *v)
 void worker_volume_free(struct worker_volume *v)
 {
 	XBD_ASSERT(v->phase == PHASE_FAILED);
+	waiting_report(&v->waiting, false, NULL);
 	v->worker->nvolumes--;
 	loop_task_wake(&v->worker->report);
 	list_remove(&v->link);
 	free(v);
+}
+
+/* The process goes on, so no service manager shows the failure. */
+static void report_failure(struct worker_volume *v)
+{
+	char text[CLUSTER_WHY_MAX + 3 * XBD_NAME_MAX + 96];
+
+	snprintf(text, sizeof(text),
+		 "it has failed in worker %s, and waits for \"xbd worker add\" or \"remove\": %s",
+		 v->worker->name, v->why);
+	waiting_report(&v->waiting, false, text);
 }
 
 /* A failure stays in the list, with its cause. Otherwise v is freed. */
@@ -64,7 +76,7 @@ static void end_volume(struct worker_volume *v, int err)
 
 	if (is_alone(v) || (has_failed && !v->is_optional))
 		w->result = err;
-	if (has_failed && v->is_stopping)
+	if (has_failed && v->is_removed)
 		w->linger_until = daemon_now(&w->daemon) + LINGER_NS;
 	w->nactive--;
 	loop_task_wake(&w->report);
@@ -73,6 +85,8 @@ static void end_volume(struct worker_volume *v, int err)
 	v->phase = PHASE_FAILED;
 	if (!has_failed)
 		worker_volume_free(v);
+	else if (!is_alone(v) && !v->is_stopping)
+		report_failure(v);
 }
 
 static void refuse(struct worker_volume *v, int err, const char *why)

@@ -18,10 +18,6 @@
 /* A bond hashes each flow to a link at random. */
 #define LANES_PER_LINK 2u
 
-#define FOR_LANES(l, h)                                                                            \
-	for (__typeof__(&(h)->lane[0]) l = (h)->lane; l < (h)->lane + (h)->nlanes; l++)            \
-		if (l->kind)
-
 void hub_init(struct hub *h, struct loop *loop, const struct xbd_conf *conf, bool is_for_many)
 {
 	*h = (struct hub){.loop = loop, .conf = conf, .is_for_many = is_for_many};
@@ -310,20 +306,6 @@ void hub_leave(struct volume *vol)
 	vol->net = NULL;
 }
 
-void hub_receive(struct hub *h)
-{
-	FOR_LANES (l, h)
-		net_receive(l->net);
-}
-
-bool hub_has_work(const struct hub *h)
-{
-	FOR_LANES (l, h)
-		if (net_has_work(l->net))
-			return true;
-	return false;
-}
-
 bool hub_defer_flush(struct hub *h)
 {
 	FOR_LANES (l, h)
@@ -332,17 +314,16 @@ bool hub_defer_flush(struct hub *h)
 	return true;
 }
 
-/* Returns when to come again. */
-static uint64_t follow_keys(struct hub_lane *l)
+static __attribute__((noinline)) void follow_keys(struct hub_lane *l)
 {
-	const struct volume *vol = LIST_FIRST(struct volume, &l->volumes, member.link);
 	char text[KEY_NEWS_MAX];
 	enum key_news news = admin_follow_keys(&l->key_watch, loop_now(l->hub->loop), l->hub->conf,
 					       l->net, text, sizeof(text));
 
 	if (news != KEYS_SAME)
-		hub_log(l->hub, vol, news == KEYS_REFUSED, "%s", text);
-	return admin_keys_deadline(&l->key_watch);
+		hub_log(l->hub, LIST_FIRST(struct volume, &l->volumes, member.link),
+			news == KEYS_REFUSED, "%s", text);
+	l->keys_due_ns = admin_keys_deadline(&l->key_watch);
 }
 
 json_t *hub_load_keys(struct hub *h)
@@ -363,7 +344,9 @@ uint64_t hub_flush(struct hub *h)
 	FOR_LANES (l, h) {
 		net_flush(l->net);
 		co_lane_note_flushed(l->shared);
-		deadline = min_u64(deadline, follow_keys(l));
+		if (loop_now(h->loop) >= l->key_watch.look_at_ns)
+			follow_keys(l);
+		deadline = min_u64(deadline, l->keys_due_ns);
 		if (!l->nvolumes && !h->is_for_many)
 			close_lane(l);
 	}

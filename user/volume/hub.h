@@ -45,6 +45,7 @@ struct hub_lane {
 	uint64_t view_serial; /* as in struct view_config */
 	uint64_t strangers;   /* packets that are for no volume, or from no node of theirs */
 	struct key_watch key_watch;
+	uint64_t keys_due_ns; /* as by admin_keys_deadline() */
 };
 
 struct hub {
@@ -82,13 +83,29 @@ void hub_free(struct hub *h);
 struct lock_keeper *hub_notices(struct hub *h);
 struct lock_keeper *hub_holds(struct hub *h);
 
+#define FOR_LANES(l, h)                                                                            \
+	for (__typeof__(&(h)->lane[0]) l = (h)->lane; l < (h)->lane + (h)->nlanes; l++)            \
+		if (l->kind)
+
 /* Messages of nodes go to their volumes, and wake them. */
-void hub_receive(struct hub *h);
+static inline void hub_receive(struct hub *h)
+{
+	FOR_LANES (l, h)
+		net_receive(l->net);
+}
+
 /* What the volumes have for the nodes leaves. Returns when the next turn is due. */
 uint64_t hub_flush(struct hub *h);
 /* May their messages wait for another reception? If not, hub_flush must precede that. */
 bool hub_defer_flush(struct hub *h);
+
 /* The turn must not wait for an event. */
-bool hub_has_work(const struct hub *h);
+static inline bool hub_has_work(const struct hub *h)
+{
+	FOR_LANES (l, h)
+		if (net_has_work(l->net))
+			return true;
+	return false;
+}
 
 #endif

@@ -202,13 +202,17 @@ void co_schedule_write(struct co_op *op)
 		look_again_at(co, co->now);
 }
 
+static __attribute__((noinline)) void run_pass(struct co *co)
+{
+	window_begin_pass(&co->write_queue.user);
+	send_backlogs(co, false);
+	send_queue(co);
+	send_backlogs(co, true);
+	window_end_pass(&co->write_queue.user);
+}
+
 void co_schedule_tick(struct co *co)
 {
-	while (co->write_queue.user.look_at <= co->now) {
-		window_begin_pass(&co->write_queue.user);
-		send_backlogs(co, false);
-		send_queue(co);
-		send_backlogs(co, true);
-		window_end_pass(&co->write_queue.user);
-	}
+	while (co->write_queue.user.look_at <= co->now)
+		run_pass(co);
 }

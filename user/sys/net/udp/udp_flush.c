@@ -117,7 +117,8 @@ void udp_flush_messages(struct udp *u)
 
 void udp_flush(struct udp *u)
 {
-	udp_flush_messages(u);
+	if (u->tx.nmsgs)
+		udp_flush_messages(u);
 	u->tx.nhdrs = u->tx.lane[0].niov = u->tx.lane[1].niov = 0;
 	u->tx.used = 0;
 }

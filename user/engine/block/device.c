@@ -287,6 +287,16 @@ static uint64_t waiting_since(const struct blk *b, const struct blk_part *part)
 								       : req->begin_ns;
 }
 
+/* A standby reports its waiting clients by itself, but an owner may hold writes too. */
+static uint64_t first_held_ns(const struct blk_channel *ch, uint64_t since)
+{
+	const struct blk_part *part = LIST_FIRST(struct blk_part, &ch->held, link);
+
+	if (ch->blk->holds || !ch->blk->holds_changes || !blk_is_waiting(ch))
+		return since;
+	return min_u64(since, waiting_since(ch->blk, part));
+}
+
 uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns)
 {
 	uint64_t since = now_ns;
@@ -298,6 +308,8 @@ uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns)
 	if (!list_is_empty(&b->limiter.delayed)) /* delayed parts have the buffers */
 		since = now_ns;
 	since = max_u64(since, b->limiter.admitted_at);
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		since = first_held_ns(ch, since);
 	for (const struct blk_pool_class *c = b->pool.class; c < b->pool.class + BLK_CLASSES; c++)
 		for (const struct blk_part *p = c->parts; p < c->parts + c->made; p++)
 			if (p->in_flight)

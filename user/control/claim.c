@@ -85,9 +85,8 @@ int claim_as_command(struct cluster *cl)
 	return cluster_new_uuid(cl, &c.uuid) ?: claim_take(cl, &c, 0);
 }
 
-int claims_load(struct cluster *cl, json_t **all)
+static int parse_claims(struct cluster *cl, int err, json_t *const *all)
 {
-	int err = meta_list_locks(cl->meta, all);
 	const char *name;
 	json_t *text;
 
@@ -99,6 +98,21 @@ int claims_load(struct cluster *cl, json_t **all)
 					 o ? o : json_object());
 	}
 	return cluster_result(cl, err);
+}
+
+int claims_load(struct cluster *cl, json_t **all)
+{
+	return parse_claims(cl, meta_list_locks(cl->meta, all), all);
+}
+
+int claims_load_between(struct cluster *cl, const char *first, const char *end, json_t **all)
+{
+	return parse_claims(cl, meta_list_locks_between(cl->meta, first, end, all), all);
+}
+
+int claims_load_managers(struct cluster *cl, json_t **all)
+{
+	return claims_load_between(cl, "manager", "notifier.", all);
 }
 
 const char *claims_find(const json_t *all, struct claim *c)

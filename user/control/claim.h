@@ -46,6 +46,11 @@ int claim_as_command(struct cluster *cl);
 
 /* *all: a new reference, also after an error. */
 int claims_load(struct cluster *cl, json_t **all);
+/* At least those whose names sort from `first` to before `end`. */
+int claims_load_between(struct cluster *cl, const char *first, const char *end, json_t **all);
+/* The same, at least with CLAIM_MANAGER and the notifiers' locks, but without the hosts' reports.
+ */
+int claims_load_managers(struct cluster *cl, json_t **all);
 /* The holder, or NULL; *c gets `to` and `blocks`. All are valid as long as `all`. */
 const char *claims_find(const json_t *all, struct claim *c);
 bool claims_have_command(const json_t *all);

@@ -16,7 +16,8 @@
 #include "control/meta/relay.h"
 #include "volume/record_watch.h"
 
-#define RECORD_REST_MS 60000u /* between two reads for an idle volume */
+#define RECORD_REST_MS	  60000u /* between two reads for an idle volume */
+#define RECORD_STANDBY_MS 20000u /* between two checks of etcd's member for a standby */
 
 struct watched_node {
 	struct volume_node node; /* as last read */
@@ -33,7 +34,7 @@ struct record_watch {
 
 	/* Under the mutex. */
 	struct list_node link, news_link;
-	bool is_adopted, has_stopped, rests, is_woken;
+	bool is_adopted, has_stopped, rests, stands_by, is_woken;
 	bool has_read; /* the first attempt to read the nodes has ended */
 	struct watched_node *nodes;
 	uint32_t nnodes;
@@ -90,6 +91,7 @@ struct record_thread {
 	struct meta_node *all; /* nodes of the whole cluster; only the thread changes them */
 	size_t nall;
 	bool is_failing, has_ended;
+	bool is_calm; /* at the start of this round, no owner was in use */
 
 	/* The thread's. */
 	struct list watches;

@@ -12,11 +12,11 @@
 #define WATCH_PAUSE_MS 250u /* between two changes that a server reports */
 #define RELAY_PAUSE_MS 2u   /* after a relayed request: its command has several */
 #define RELAY_BURST_MS 1000 /* ... within this time */
-#define RELAY_POLL_MS  100  /* etcd takes so long to report a change that precedes a watch */
 
 struct pace {
-	bool rests; /* all volumes are idle */
-	int owed;   /* news that must be assumed, as of meta_await_news */
+	bool rests;   /* all volumes are idle */
+	bool is_calm; /* ... or stand by */
+	int owed;     /* news that must be assumed, as of meta_await_news */
 	bool has_stale_copies;
 	unsigned failures;
 };
@@ -33,6 +33,7 @@ static bool begin_round(struct record_thread *t, struct pace *p)
 	if (!list_is_empty(&t->joining))
 		p->owed |= META_CHANGED | META_RELAYED;
 	list_append_all(&t->watches, &t->joining);
+	t->is_calm = true;
 	LIST_FOR_EACH_SAFE (struct record_watch, w, &t->watches, link) {
 		if (w->has_stopped && !w->answer) {
 			record_watch_free(w);
@@ -40,6 +41,7 @@ static bool begin_round(struct record_thread *t, struct pace *p)
 		}
 		w->is_due |= !w->rests || w->is_woken || !w->is_adopted ||
 			     now_ms - w->read_ms >= RECORD_REST_MS;
+		t->is_calm &= w->rests || w->stands_by;
 		w->is_woken = false;
 		w->is_adopted = true;
 		polls_boot |= w->boot.serial != 0;
@@ -47,6 +49,7 @@ static bool begin_round(struct record_thread *t, struct pace *p)
 		w->polled = w->boot;
 	}
 	p->rests = !t->active;
+	p->is_calm = t->is_calm;
 	has_ended = t->has_ended;
 	pthread_mutex_unlock(&t->mutex);
 	boot_watch_plan(t, polls_boot, has_new_boot);
@@ -63,9 +66,22 @@ static unsigned limit_by_boot(const struct record_thread *t, unsigned ms)
 /* A member that hangs reports nothing: that is found out when the wait is over. */
 static unsigned choose_wait(const struct record_thread *t, const struct pace *p)
 {
-	if (p->owed || p->has_stale_copies || clock_now_ms() < t->relayed_ms + RELAY_POLL_MS)
+	if (p->owed || p->has_stale_copies)
 		return 0;
-	return limit_by_boot(t, p->rests ? RECORD_REST_MS : READ_EVERY_MS);
+	if (p->rests)
+		return limit_by_boot(t, RECORD_REST_MS);
+	return limit_by_boot(t, p->is_calm ? RECORD_STANDBY_MS : READ_EVERY_MS);
+}
+
+static int set_focus(struct record_thread *t)
+{
+	json_auto_t *names = json_object();
+
+	FOR_WATCHES (w, t)
+		if (json_object_set_new_nocheck(names, w->name, json_null()))
+			return -ENOMEM;
+	meta_focus(t->meta, names);
+	return 0;
 }
 
 static int await_news(struct record_thread *t, struct pace *p)
@@ -74,7 +90,7 @@ static int await_news(struct record_thread *t, struct pace *p)
 	int err = t->meta ? 0 : meta_open_with(&t->meta, t->conf.meta, &o, NULL, 0);
 	int news;
 
-	err = err ?: relay_write_answers(t);
+	err = err ?: set_focus(t) ?: relay_write_answers(t);
 	news = err ?: meta_await_news(t->meta, choose_wait(t, p), t->wake_fd);
 	/* etcd may come back from a backup, with the same versions for other texts. */
 	p->owed |= news < 0 ? META_CHANGED | META_RELAYED | META_RENEWED : news;

@@ -218,17 +218,18 @@ void record_watch_add(struct record_watch *w, const struct volume_node *node)
 	pthread_mutex_unlock(&w->thread->mutex);
 }
 
-void record_watch_set_rest(struct record_watch *w, bool rests)
+void record_watch_set_rest(struct record_watch *w, bool rests, bool stands_by)
 {
-	if (!w || w->rests == rests)
+	if (!w || (w->rests == rests && w->stands_by == stands_by))
 		return;
 	pthread_mutex_lock(&w->thread->mutex);
-	w->rests = rests;
 	w->is_woken |= !rests; /* changes of this time may not have been read yet */
-	if (rests)
+	if (rests && !w->rests)
 		w->thread->active--;
-	else if (!w->thread->active++)
+	else if (!rests && (!w->rests || !w->thread->active++ || w->thread->is_calm))
 		(void)eventfd_write(w->thread->wake_fd, 1);
+	w->rests = rests;
+	w->stands_by = stands_by;
 	pthread_mutex_unlock(&w->thread->mutex);
 }
 

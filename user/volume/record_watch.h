@@ -40,7 +40,7 @@ struct boot_news {
 int record_watch_start(struct volume *vol, const struct record_watch_ops *ops);
 /* One more node to watch. w may be NULL, here and below. */
 void record_watch_add(struct record_watch *w, const struct volume_node *node);
-void record_watch_set_rest(struct record_watch *w, bool rests);
+void record_watch_set_rest(struct record_watch *w, bool rests, bool stands_by);
 /* As by meta_volume_digest(), if ops->grown is set; 0 = not read yet. A change wakes the task. */
 uint32_t record_watch_digest(const struct record_watch *w);
 /* As node_addresses.find_store, by the metadata as it was last read. */

@@ -422,7 +422,7 @@ uint64_t volume_send(struct volume *vol)
 	if (!vol->snapshot) {
 		deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
 		deadline = min_u64(deadline, rename_admin(vol));
-		record_watch_set_rest(vol->records, co_is_resting(vol->co));
+		record_watch_set_rest(vol->records, co_is_resting(vol->co), vol->cfg->stands_by);
 	}
 	blk_end_turn(&vol->blk);
 	if (vol->hub == &vol->own_hub)

@@ -83,6 +83,9 @@ struct meta_backend_ops {
 	/* As `scan` for the keys from `first` to `last`, with NULL for their texts. May be NULL. */
 	int (*scan_versions)(void *ctx, const char *first, const char *last, meta_found_fn *found,
 			     void *arg, char *why, size_t why_size);
+	/* As `scan` for a list that ends with NULL: keys, and kinds with a slash. May be NULL. */
+	int (*scan_list)(void *ctx, const char *const *keys, meta_found_fn *found, void *arg,
+			 char *why, size_t why_size);
 	/* As in lock.h; a NULL text releases the lock. All three are NULL if it is read-only. */
 	int (*lock)(void *ctx, const char *name, const char *text, char *why, size_t why_size);
 	int (*list_locks)(void *ctx, json_t *texts, char *why, size_t why_size);
@@ -94,6 +97,11 @@ struct meta_backend_ops {
 			    size_t why_size);
 	/* As meta_await_news. NULL = changes are only found by reading. */
 	int (*watch)(void *ctx, unsigned wait_ms, int wake_fd, char *why, size_t why_size);
+	/* As meta_focus, before each `watch`. May be NULL. */
+	void (*focus)(void *ctx, json_t *volumes);
+	/* As meta_list_locks_between. May be NULL. */
+	int (*list_locks_between)(void *ctx, const char *first, const char *end, json_t *texts,
+				  char *why, size_t why_size);
 };
 
 extern const struct meta_backend_ops meta_backend_file, meta_backend_etcd;

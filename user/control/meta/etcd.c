@@ -11,7 +11,7 @@
  * etcd takes no more than 1.5 MiB at once, so a longer text is put first, in pieces under
  * part/KEY/ID/NUMBER. It counts from the transaction on that puts the first line and deletes all
  * other pieces of this key. Every transaction also writes the key "changed", or "changed/relay" if
- * it is for relay/VOLUME: that is all that running exports watch. They ignore intents and events.
+ * it is for relay/VOLUME. Agents and older exports watch these, and so ignore intents and events.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -21,8 +21,9 @@
 
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "base/json_items.h"
+#include "base/minmax.h"
 #include "control/meta/etcd_record.h"
-#include "control/meta/follow.h"
 #include "control/meta/lock.h"
 
 /* As they were at `revision`: a writer may have replaced them since. One that is missing or of
@@ -119,7 +120,7 @@ static int scan_pair(struct etcd *e, const char *key, const json_t *pair, uint64
 	char *text = NULL;
 	int err;
 
-	if (text_name(strchr(key, '/') + 1, "name", NULL, 0))
+	if (strchr(key, '/') && text_name(strchr(key, '/') + 1, "name", NULL, 0))
 		return 0;
 	err = unpack_record(e, key, pair, revision, &text);
 	if (!err)
@@ -128,16 +129,38 @@ static int scan_pair(struct etcd *e, const char *key, const json_t *pair, uint64
 	return err;
 }
 
+/* Records are mostly small. If a large page fails, it may have been too long for a reply. */
+static int read_page(struct etcd *e, json_t *request, size_t *limit, json_t **answer)
+{
+	int err;
+
+	for (;; *limit = SCAN_KEYS) {
+		if (json_object_set_new(request, "limit", etcd_pack_number(*limit)))
+			return -ENOMEM;
+		err = call_etcd(e, "kv/range", json_incref(request), answer);
+		if (err != META_EUNREACHABLE || *limit == SCAN_KEYS)
+			break;
+	}
+	if (json_is_true(json_object_get(*answer, "more")))
+		*limit = clamp_u64(*limit * SCAN_BYTES / (json_dumpb(*answer, NULL, 0, 0) + 1),
+				   SCAN_KEYS, SCAN_KEYS_MAX);
+	return err;
+}
+
 static int etcd_scan(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
 		     size_t why_size)
 {
 	struct etcd *e = begin_call(ctx, why, why_size);
-	json_t *request = pack_range(e, prefix), *answer, *pair;
-	int err = json_object_set_new(request, "limit", etcd_pack_number(SCAN_KEYS)) ? -ENOMEM : 0;
-	size_t i, len;
+	json_t *request = pack_range(e, prefix), *pair;
+	size_t i, len, limit = strcmp(prefix, "volume") ? 0 : e->volume_page;
+	int err = 0;
+
+	limit = limit ?: SCAN_KEYS;
 
 	for (bool more = true; more && !err;) {
-		err = call_etcd(e, "kv/range", json_incref(request), &answer);
+		json_t *answer = NULL;
+
+		err = read_page(e, request, &limit, &answer);
 		more = json_is_true(json_object_get(answer, "more"));
 		json_array_foreach(json_object_get(answer, "kvs"), i, pair)
 		{
@@ -156,7 +179,52 @@ static int etcd_scan(void *ctx, const char *prefix, meta_found_fn *found, void *
 		}
 		json_decref(answer);
 	}
+	if (!strcmp(prefix, "volume"))
+		e->volume_page = limit;
 	json_decref(request);
+	return err;
+}
+
+static json_t *pack_reads(const struct etcd *e, const char *const *keys)
+{
+	json_t *reads = json_array();
+	struct key kind;
+
+	for (; *keys; keys++) {
+		snprintf(kind.text, sizeof(kind.text), "%.*s", (int)strcspn(*keys, "/"), *keys);
+		if (json_array_append_new(reads,
+					  json_pack("{s:o}", "request_range",
+						    strchr(*keys, '/')
+							    ? pack_range(e, kind.text)
+							    : json_pack("{s:o}", "key",
+									pack_key(e, *keys, ""))))) {
+			json_decref(reads);
+			return NULL;
+		}
+	}
+	return json_pack("{s:o}", "success", reads);
+}
+
+static int etcd_scan_list(void *ctx, const char *const *keys, meta_found_fn *found, void *arg,
+			  char *why, size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+	json_auto_t *answer = NULL;
+	size_t skip = strlen(e->prefix), len;
+	int err = call_etcd(e, "kv/txn", pack_reads(e, keys), &answer);
+
+	FOR_ITEMS (reply, json_object_get(answer, "responses"))
+		FOR_ITEMS (pair, json_object_get(json_object_get(reply, "response_range"), "kvs")) {
+			char *key =
+				err ? NULL : etcd_unpack_bytes(json_object_get(pair, "key"), &len);
+
+			if (key && len > skip)
+				err = scan_pair(e, key + skip, pair, revision_of(answer), found,
+						arg);
+			else
+				err = err ?: -ENOMEM;
+			free(key);
+		}
 	return err;
 }
 
@@ -184,39 +252,6 @@ static int etcd_scan_versions(void *ctx, const char *first, const char *last, me
 	}
 	json_decref(answer);
 	return err;
-}
-
-/* Versions are compared for being other, not higher: etcd may have been restored from a backup. */
-static int etcd_watch(void *ctx, unsigned wait_ms, int wake_fd, char *why, size_t why_size)
-{
-	struct etcd *e = begin_call(ctx, why, why_size);
-	uint64_t changed = 0, relayed = 0;
-	json_t *range = json_pack("{s:o, s:o}", "key", pack_key(e, CHANGED, ""), "range_end",
-				  pack_key(e, CHANGED, "0"));
-	json_t *name = pack_key(e, CHANGED, ""), *answer, *pair;
-	int err, news = e->revision ? 0 : META_CHANGED | META_RELAYED;
-	size_t i;
-
-	if (e->revision)
-		etcd_client_watch(e->client, range, e->revision, wait_ms, wake_fd);
-	err = call_etcd(e, "kv/range", range, &answer);
-	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
-	{
-		if (json_equal(json_object_get(pair, "key"), name))
-			changed = version_of(pair);
-		else
-			relayed = version_of(pair);
-	}
-	news |= (changed != e->changed ? META_CHANGED : 0) |
-		(relayed != e->relayed ? META_RELAYED : 0);
-	if (revision_of(answer) < e->revision) /* then versions may recur */
-		news = META_CHANGED | META_RELAYED | META_RENEWED;
-	e->revision = revision_of(answer);
-	e->changed = changed;
-	e->relayed = relayed;
-	json_decref(answer);
-	json_decref(name);
-	return err ? err : news;
 }
 
 static int etcd_open(void **ctx, const char *place, const struct meta_options *o, char *why,
@@ -249,6 +284,7 @@ static void etcd_close(void *ctx)
 
 	etcd_end_locks(e);
 	etcd_client_close(e->client);
+	json_decref(e->focus);
 	free(e);
 }
 
@@ -260,10 +296,13 @@ const struct meta_backend_ops meta_backend_etcd = {
 	.list = etcd_list,
 	.scan = etcd_scan,
 	.scan_versions = etcd_scan_versions,
+	.scan_list = etcd_scan_list,
 	.lock = etcd_lock,
 	.list_locks = etcd_list_locks,
 	.renew_locks = etcd_renew_locks,
 	.check = etcd_check,
 	.list_members = etcd_list_members,
 	.watch = etcd_watch,
+	.focus = etcd_focus,
+	.list_locks_between = etcd_list_locks_between,
 };

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/json_items.h"
 #include "base/time.h"
 #include "control/meta/etcd_private.h"
 #include "sys/io/clock.h"
@@ -15,6 +16,7 @@
 #define STAGGER_MS     50 /* until the next member is probed as well */
 #define BACKOFF_MS     100u
 #define BACKOFF_MAX_MS 400u
+#define CONFIRM_MS     10000 /* etcd may drop the end of a request once it has begun to reply */
 
 int etcd_client_open(struct etcd_client **out, const char *urls, const struct meta_options *o,
 		     char *why, size_t why_size)
@@ -212,56 +214,100 @@ const char *etcd_client_metrics(struct etcd_client *c, const char *member)
 	return a.status == 200 ? a.body : "";
 }
 
-static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t revision, int wake_fd)
+static char *format_watch(const struct etcd_watch *w)
 {
-	json_t *o = json_pack("{s:{s:O, s:O, s:o}}", "create_request", "key",
-			      json_object_get(range, "key"), "range_end",
-			      json_object_get(range, "range_end"), "start_revision",
-			      etcd_pack_number(revision + 1));
-	char url[ETCD_REQUEST_URL_MAX], *body = o ? json_dumps(o, JSON_COMPACT) : NULL;
+	char *body = NULL;
+	size_t len;
+	FILE *f = open_memstream(&body, &len);
+
+	if (!f)
+		return NULL;
+	FOR_ITEMS (range, w->ranges) {
+		json_auto_t *o = json_pack("{s:{s:O, s:O, s:o}}", "create_request", "key",
+					   json_object_get(range, "key"), "range_end",
+					   json_object_get(range, "range_end"), "start_revision",
+					   etcd_pack_number(w->revision + 1));
+
+		json_dumpf(o, f, JSON_COMPACT);
+	}
+	fclose(f);
+	return body;
+}
+
+static bool begin_watch(struct etcd_client *c, const struct etcd_watch *w)
+{
+	int wake_fd = w->wake_fd >= 0 ? w->wake_fd : c->stop_fd;
+	char url[ETCD_REQUEST_URL_MAX], *body = format_watch(w);
 	struct http_request r = {url, body, c->token, 0};
 
 	snprintf(url, sizeof(url), "%s/v3/watch", c->urls.at[c->current]);
 	c->watched = c->current;
-	c->watch_revision = revision;
+	c->watch_revision = w->revision;
+	c->unconfirmed = json_array_size(w->ranges);
+	c->confirm_by_ms = clock_now_ms() + CONFIRM_MS;
 	c->watching = body && (c->watch || !http_open(&c->watch, &c->conf, wake_fd, NULL, 0)) &&
 		      !http_begin(c->watch, &r);
-	json_decref(o);
 	free(body);
 	return c->watching;
 }
 
-/* The answer is a line for each message. The first says that the watch is made, or is not. */
-static bool has_news(const char *body)
+void etcd_client_end_watch(struct etcd_client *c)
 {
-	const char *end = strchr(body, '\n');
-
-	return (end && end[1]) || strstr(body, "\"canceled\"") || strstr(body, "\"error\"");
+	if (c->watching)
+		http_cancel(c->watch);
+	c->watching = false;
 }
 
-/* Did a watch end for another reason than an event? */
-static bool has_failed(const char *body)
+/* The reply has a line for each message. False: one of them ends the watch. */
+static bool take_messages(struct etcd_client *c, const char *body, uint64_t revision, json_t *keys)
 {
-	return !strstr(body, "\"events\"");
+	const char *at = body;
+	bool is_open = true;
+
+	for (const char *end; (end = strchr(at, '\n')); at = end + 1) {
+		json_auto_t *message = json_loadb(at, (size_t)(end - at), 0, NULL);
+		const json_t *result = json_object_get(message, "result");
+
+		is_open &= result && !json_is_true(json_object_get(result, "canceled"));
+		c->unconfirmed -=
+			c->unconfirmed && json_is_true(json_object_get(result, "created"));
+		FOR_ITEMS (event, json_object_get(result, "events")) {
+			const json_t *pair = json_object_get(event, "kv");
+
+			if (etcd_unpack_number(json_object_get(pair, "mod_revision")) > revision)
+				json_array_append(keys, json_object_get(pair, "key"));
+		}
+	}
+	http_consume(c->watch, (size_t)(at - body));
+	return is_open;
 }
 
-void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
-		       unsigned wait_ms, int wake_fd)
+int etcd_client_watch(struct etcd_client *c, const struct etcd_watch *w, json_t *keys)
 {
-	int64_t end = clock_now_ms() + wait_ms, left;
-	struct http_answer a = {.body = ""};
+	int64_t end = clock_now_ms() + w->wait_ms;
 
 	/* A recovery lowers the revision, and etcd would wait until it is reached again. */
-	if ((!c->watching || c->watched != c->current || revision < c->watch_revision) &&
-	    !begin_watch(c, range, revision, wake_fd >= 0 ? wake_fd : c->stop_fd))
-		return;
-	while (c->watching && (left = end - clock_now_ms()) > 0) {
-		int err = http_wait(c->watch, (unsigned)left, &a);
+	if (c->watching && (c->watched != c->current || w->revision < c->watch_revision)) {
+		etcd_client_end_watch(c);
+		return -EPIPE;
+	}
+	if (!c->watching && !begin_watch(c, w))
+		return -EPIPE;
+	do {
+		int64_t until = c->unconfirmed && c->confirm_by_ms < end ? c->confirm_by_ms : end;
+		int64_t left_ms = until - clock_now_ms();
+		struct http_answer a;
+		int err = http_wait(c->watch, left_ms > 0 ? (unsigned)left_ms : 0, &a);
 
 		if (err == -ECANCELED)
-			return;
-		c->watching = err == -EAGAIN && !has_news(a.body);
-	}
-	if (!c->watching && has_failed(a.body))
-		c->current = (c->current + 1) % c->urls.n;
+			return err;
+		if (!take_messages(c, a.body, w->revision, keys) || err != -EAGAIN ||
+		    (c->unconfirmed && left_ms <= 0 && until != end)) {
+			etcd_client_end_watch(c);
+			c->current = (c->current + 1) % c->urls.n;
+			json_array_clear(keys);
+			return -EPIPE;
+		}
+	} while (!json_array_size(keys) && clock_now_ms() < end);
+	return 0;
 }

@@ -38,14 +38,21 @@ struct etcd_call {
 int etcd_client_call(struct etcd_client *c, struct etcd_call *call, char *why, size_t why_size);
 /* A member's Prometheus metrics, until the next call; "" = none. NULL: the last one used. */
 const char *etcd_client_metrics(struct etcd_client *c, const char *member);
+
+struct etcd_watch {
+	const json_t *ranges; /* each with "key" and "range_end" */
+	uint64_t revision;    /* changes count after it */
+	unsigned wait_ms;
+	int wake_fd; /* as in meta_await_news */
+};
+
 /*
- * Wait until a key in `range` ("key" and "range_end") changes after `revision`, or wait_ms are
- * over, or the watch breaks: which of them it was is found out by reading. A watch that saw nothing
- * is kept for the next call; after a failed one the next member is used. wake_fd: as in
- * meta_await_news.
+ * Waits until keys have changed, and appends them to `keys`, in base64. 0, also after the timeout:
+ * the watch stays open, with its first ranges. -ECANCELED: it was woken. -EPIPE: it has ended, and
+ * changes may have been missed; after a failure the next member is used.
  */
-void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
-		       unsigned wait_ms, int wake_fd);
+int etcd_client_watch(struct etcd_client *c, const struct etcd_watch *w, json_t *keys);
+void etcd_client_end_watch(struct etcd_client *c);
 
 /* Keys and values are base64 in JSON, numbers of 64 bits are strings, and zero is left out. */
 json_t *etcd_pack_bytes(const char *bytes, size_t len);

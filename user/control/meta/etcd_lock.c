@@ -128,12 +128,11 @@ int etcd_lock(void *ctx, const char *name, const char *text, char *why, size_t w
 	return err;
 }
 
-int etcd_list_locks(void *ctx, json_t *texts, char *why, size_t why_size)
+static int list_locks(struct etcd *e, json_t *range, json_t *texts)
 {
-	struct etcd *e = begin_call(ctx, why, why_size);
 	size_t skip = strlen(e->prefix) + sizeof(META_KIND_LOCK), i, len;
 	json_t *answer, *pair;
-	int err = call_etcd(e, "kv/range", pack_range(e, META_KIND_LOCK), &answer);
+	int err = call_etcd(e, "kv/range", range, &answer);
 
 	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
 	{
@@ -147,6 +146,24 @@ int etcd_list_locks(void *ctx, json_t *texts, char *why, size_t why_size)
 	}
 	json_decref(answer);
 	return err;
+}
+
+int etcd_list_locks(void *ctx, json_t *texts, char *why, size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+
+	return list_locks(e, pack_range(e, META_KIND_LOCK), texts);
+}
+
+int etcd_list_locks_between(void *ctx, const char *first, const char *end, json_t *texts, char *why,
+			    size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+
+	return list_locks(e,
+			  json_pack("{s:o, s:o}", "key", pack_key(e, name_lock(first).text, ""),
+				    "range_end", pack_key(e, name_lock(end).text, "")),
+			  texts);
 }
 
 void etcd_end_locks(struct etcd *e)

@@ -30,6 +30,8 @@ struct etcd_client {
 	bool watching;
 	unsigned watched;	 /* member */
 	uint64_t watch_revision; /* after which it has begun */
+	size_t unconfirmed;	 /* of its ranges */
+	int64_t confirm_by_ms;
 	bool logged_in;
 	char *token;	/* NULL: none is needed */
 	char said[256]; /* by the last member that was tried */

@@ -9,7 +9,9 @@
 #include "control/meta/etcd_request.h"
 
 #define PART_BYTES    ((size_t)512 << 10)
-#define SCAN_KEYS     80 /* in one reply, which must fit even if all have PART_BYTES */
+#define SCAN_KEYS     80 /* in the first reply, which must fit even if all have PART_BYTES */
+#define SCAN_KEYS_MAX 2000
+#define SCAN_BYTES    ((size_t)2 << 20) /* that later replies aim at */
 #define HEADER_FORMAT "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"
 #define HEADER_MAX    80
 #define CHANGED	      "changed"

@@ -14,7 +14,11 @@ struct etcd {
 	bool this_place;
 	uint64_t changed, relayed; /* versions of these keys when they were read last */
 	uint64_t revision;	   /* of etcd then; 0 = it is not known how things are */
-	uint64_t lease;		   /* of this process's locks; 0 = none */
+	json_t *focus;		   /* as by meta_focus; NULL = none */
+	char first[XBD_NAME_MAX + 1], last[XBD_NAME_MAX + 1]; /* of the watched names */
+	int64_t refreshed_ms;				      /* when a watch with a focus began */
+	size_t volume_page; /* keys that the last scan has asked for at once; 0 = there was none */
+	uint64_t lease;	    /* of this process's locks; 0 = none */
 	int64_t renewed_ms;
 	unsigned lock_ttl_s;
 	bool lease_lost;
@@ -31,12 +35,17 @@ struct key {
 /* etcd_lock.c: as in struct meta_backend_ops. */
 int etcd_lock(void *ctx, const char *name, const char *text, char *why, size_t why_size);
 int etcd_list_locks(void *ctx, json_t *texts, char *why, size_t why_size);
+int etcd_list_locks_between(void *ctx, const char *first, const char *end, json_t *texts, char *why,
+			    size_t why_size);
 int etcd_renew_locks(void *ctx, char *why, size_t why_size);
 /* Keeps the locks of a command that a busy etcd slows down. */
 void etcd_keep_locks(struct etcd *e);
 /* Returns -ENOLCK. */
 int etcd_fail_unlocked(struct etcd *e);
 void etcd_end_locks(struct etcd *e);
+/* etcd_watch.c */
+int etcd_watch(void *ctx, unsigned wait_ms, int wake_fd, char *why, size_t why_size);
+void etcd_focus(void *ctx, json_t *volumes);
 /* etcd_check.c */
 void etcd_check(void *ctx, struct meta_server *out);
 int etcd_list_members(void *ctx, unsigned timeout_ms, struct etcd_members *out, char *why,

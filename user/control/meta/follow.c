@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/uuid.h"
+#include "control/meta/http.h"
 #include "control/meta/private.h"
 
 static int add_version(void *versions, const char *key, const char *text, uint64_t version)
@@ -27,6 +28,31 @@ int meta_list_versions(struct meta *m, const char *kind, const char *first, cons
 	snprintf(to, sizeof(to), "%s/%s", kind, last);
 	return m->ops->scan_versions(m->ctx, from, to, add_version, *versions, m->why,
 				     sizeof(m->why));
+}
+
+static int add_text(void *lists, const char *key, const char *text, uint64_t version)
+{
+	json_t *const *to = lists;
+
+	return json_object_set_new_nocheck(to[0], strchr(key, '/') + 1, json_string_nocheck(text))
+		       ? -ENOMEM
+		       : add_version(to[1], key, text, version);
+}
+
+int meta_list_texts(struct meta *m, const char *kind, json_t **texts, json_t **versions)
+{
+	json_t *lists[] = {json_object(), json_object()};
+
+	*texts = lists[0];
+	*versions = lists[1];
+	return meta_scan(m, kind, add_text, lists);
+}
+
+void meta_focus(struct meta *m, json_t *volumes)
+{
+	json_incref(volumes);
+	json_decref(m->focus);
+	m->focus = volumes;
 }
 
 int meta_volume_get_text(struct meta *m, const char *name, char **text, uint64_t *version)
@@ -59,4 +85,10 @@ bool meta_follow_rename(struct meta *m, const struct xbd_uuid *volume, char name
 	is_new = meta_find_rename(all, n, volume, name);
 	meta_volume_list_free(all, n);
 	return is_new;
+}
+
+void meta_preload(const char *location)
+{
+	if (!strncmp(location, "etcd:", strlen("etcd:")))
+		http_load_library();
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 
 #define LIBRARY	     "libcurl.so.4"
@@ -77,6 +78,13 @@ static void load_library(void)
 	curl.loaded = whole && curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 }
 
+void http_load_library(void)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	pthread_once(&once, load_library);
+}
+
 static size_t take_bytes(char *bytes, size_t one, size_t n, void *arg)
 {
 	struct slot *s = arg;
@@ -133,10 +141,9 @@ static int make_handle(struct slot *s, const struct conf_etcd *tls)
 int http_open(struct http **out, const struct conf_etcd *tls, int stop_fd, char *why,
 	      size_t why_size)
 {
-	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	struct http *h;
 
-	pthread_once(&once, load_library);
+	http_load_library();
 	if (!curl.loaded)
 		return text_why(why, why_size, -ELIBACC,
 				"the etcd backend needs the library " LIBRARY
@@ -286,6 +293,16 @@ int http_wait(struct http *h, unsigned wait_ms, struct http_answer *a)
 	n = code ? classify_failure(s, code) : 0;
 	end_request(h, s);
 	return n;
+}
+
+void http_consume(struct http *h, size_t bytes)
+{
+	struct slot *s = h->slot;
+
+	XBD_ASSERT(bytes <= s->len);
+	s->len -= bytes;
+	if (bytes)
+		memmove(s->body, s->body + bytes, s->len + 1);
 }
 
 int http_finish(struct http *h, struct http_answer *a)

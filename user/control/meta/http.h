@@ -44,11 +44,16 @@ int http_begin(struct http *h, const struct http_request *r);
  * time; -ECONNRESET: no answer, though the server may have got the request.
  */
 int http_wait(struct http *h, unsigned wait_ms, struct http_answer *a);
+/* Drops the start of what has come in the first slot, whose reply is a stream. */
+void http_consume(struct http *h, size_t bytes);
 /* Waits until a request has ended. */
 int http_finish(struct http *h, struct http_answer *a);
 /* Cancels all requests in flight. */
 void http_cancel(struct http *h);
 /* Also closes the connections, and forgets the certificates that libcurl has read. */
 void http_reset(struct http *h);
+
+/* Otherwise the first use does that. */
+void http_load_library(void);
 
 #endif

@@ -39,6 +39,14 @@ int meta_list_locks(struct meta *m, json_t **texts)
 	return m->ops->list_locks ? m->ops->list_locks(m->ctx, *texts, m->why, sizeof(m->why)) : 0;
 }
 
+int meta_list_locks_between(struct meta *m, const char *first, const char *end, json_t **texts)
+{
+	if (!m->ops->list_locks_between)
+		return meta_list_locks(m, texts);
+	*texts = json_object();
+	return m->ops->list_locks_between(m->ctx, first, end, *texts, m->why, sizeof(m->why));
+}
+
 int meta_renew_locks(struct meta *m)
 {
 	return m->ops->renew_locks ? m->ops->renew_locks(m->ctx, m->why, sizeof(m->why)) : 0;

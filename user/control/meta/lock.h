@@ -44,6 +44,8 @@ const char *meta_oldest_guard(const struct meta *m);
 void meta_unlock(struct meta *m, const char *name);
 /* *texts: a new object with the text of each lock that is held, by name. */
 int meta_list_locks(struct meta *m, json_t **texts);
+/* The same, but it may omit the names before `first` and from `end` on. */
+int meta_list_locks_between(struct meta *m, const char *first, const char *end, json_t **texts);
 /* A holder calls this every few seconds; mostly it does nothing. -ENOLCK: locks were lost since
  * the metadata was opened. */
 int meta_renew_locks(struct meta *m);

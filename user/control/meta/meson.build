@@ -3,6 +3,7 @@ meta_deps = [config, io_file, dep_jansson, dep_crypto, dependency('threads'), de
 lib_meta = static_library('xbd_meta', 'addresses.c', 'networks.c', 'volume_record.c',
     'codec.c', 'copy.c', 'etcd.c', 'etcd_check.c', 'etcd_client.c', 'etcd_dump.c',
     'etcd_lock.c', 'etcd_login.c', 'etcd_members.c', 'etcd_message.c', 'etcd_settings.c', 'etcd_txn.c',
+    'etcd_watch.c',
     'events.c', 'fields.c', 'file.c', 'file_lock.c', 'file_record.c', 'file_txn.c', 'http.c', 'intent.c',
     'follow.c', 'holder.c', 'intent_codec.c', 'lock.c', 'meta.c',
     'move.c', 'origin.c', 'place.c', 'relay.c', 'revision.c', 'schedules.c', 'shard_ids.c', 'snapshot.c', 'settings.c',

@@ -10,6 +10,7 @@
 #include "engine/core/record.h"
 #include "control/meta/codec.h"
 #include "control/meta/networks.h"
+#include "control/meta/follow.h"
 #include "control/meta/private.h"
 
 /* Name checked, so that a key never leaves its directory. */
@@ -257,6 +258,13 @@ int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v)
 	err = decode_volume(m, key, text, version, v);
 	free(text);
 	return err;
+}
+
+int meta_volume_parse(struct meta *m, const char *name, const char *text, struct meta_volume *v)
+{
+	char key[META_KEY_MAX];
+
+	return make_key(m, key, "volume", name) ?: decode_volume(m, key, text, 0, v);
 }
 
 int meta_volume_version(struct meta *m, const char *name, uint64_t *version)

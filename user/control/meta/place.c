@@ -209,6 +209,7 @@ void meta_close(struct meta *m)
 	if (m->ops)
 		m->ops->close(m->ctx);
 	json_decref(m->guards);
+	json_decref(m->focus);
 	free(m);
 }
 
@@ -239,10 +240,13 @@ void meta_check_server(struct meta *m, struct meta_server *out)
 int meta_await_news(struct meta *m, unsigned wait_ms, int wake_fd)
 {
 	char place[sizeof(m->place)], location[sizeof(m->location)];
+	bool has_focus = m->focus && m->ops->focus;
 	int news = META_CHANGED, err = 0;
 
 	memcpy(place, m->place, sizeof(place));
 	memcpy(location, m->location, sizeof(location));
+	if (has_focus)
+		m->ops->focus(m->ctx, m->focus);
 	if (m->ops->watch)
 		news = m->ops->watch(m->ctx, wait_ms, wake_fd, m->why, sizeof(m->why));
 	else
@@ -251,7 +255,10 @@ int meta_await_news(struct meta *m, unsigned wait_ms, int wake_fd)
 	if (news >= 0 && m->has_new_setting) /* cached copies are named after it */
 		news |= META_CHANGED | META_RENEWED;
 	m->has_new_setting = false;
-	if (!err && news > 0 && news & META_CHANGED)
+	if (m->focus && news > 0 && news & META_CHANGED && (!has_focus || news & META_RENEWED))
+		news |= META_COMMON;
+	if (!err && news > 0 && !m->options.this_place &&
+	    news & (m->focus ? META_COMMON : META_CHANGED))
 		err = follow_moves(m);
 	if (news > 0 && strcmp(location, m->location))
 		news |= META_RENEWED;
@@ -262,5 +269,5 @@ int meta_watch(struct meta *m, unsigned wait_ms)
 {
 	int news = meta_await_news(m, wait_ms, -1);
 
-	return news < 0 ? news : news & ~META_RENEWED;
+	return news < 0 ? news : news & (META_CHANGED | META_RELAYED);
 }

@@ -19,6 +19,7 @@ struct meta {
 	bool has_new_setting; /* `meta` has changed since meta_watch last returned */
 	struct meta_txn *txn; /* that is being staged */
 	json_t *guards;	      /* see meta_guard_with; NULL before the first */
+	json_t *focus;	      /* see meta_focus */
 	char why[META_WHY_MAX];
 };
 

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "base/time.h"
 #include "sys/config/json_input.h"
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
@@ -27,7 +28,8 @@
 #include "control/meta/revision.h"
 #include "control/meta/sites.h"
 
-#define MAGIC "xbd-records"
+#define MAGIC	  "xbd-records"
+#define ALL_LABEL "@all" /* no volume has this name */
 
 /* Far more than a cluster has: each volume and node is one value. */
 static const struct json_limit backup_limit = {1u << 30, 100000, "\"" MAGIC "\""};
@@ -139,9 +141,22 @@ static int take_renames(struct meta *m, json_t *records)
 	return err;
 }
 
-static int take_nodes(struct meta *m, json_t *records)
+/* keys: as for scan_list. */
+static int take_list(struct meta *m, const char *const *keys, json_t *records)
 {
-	return take_all(m, "node", records) ?: take_record(m, META_KEY_NETWORKS, records);
+	char kind[META_KEY_MAX];
+	int err = !m->ops->scan_list ? -EILSEQ
+				     : m->ops->scan_list(m->ctx, keys, add_record, records, m->why,
+							 sizeof(m->why));
+
+	if (err != -EILSEQ)
+		return err;
+	for (err = 0; !err && *keys; keys++) {
+		snprintf(kind, sizeof(kind), "%.*s", (int)strcspn(*keys, "/"), *keys);
+		err = strchr(*keys, '/') ? take_all(m, kind, records)
+					 : take_record(m, kind, records);
+	}
+	return err;
 }
 
 int meta_snapshot_begin(struct meta *m, struct meta **out)
@@ -158,7 +173,14 @@ int meta_snapshot_begin(struct meta *m, struct meta **out)
 int meta_snapshot_finish(struct meta *m, struct meta *snapshot)
 {
 	XBD_ASSERT(meta_is_snapshot(snapshot));
-	return take_nodes(m, snapshot->ctx) ?: take_record(m, META_KEY_ADDRESSES, snapshot->ctx);
+	return take_list(m, (const char *[]){"node/", META_KEY_NETWORKS, META_KEY_ADDRESSES, NULL},
+			 snapshot->ctx);
+}
+
+void meta_snapshot_finish_from(const struct meta *older, struct meta *snapshot)
+{
+	XBD_ASSERT(meta_is_snapshot(older) && meta_is_snapshot(snapshot));
+	json_object_update_missing(snapshot->ctx, older->ctx);
 }
 
 /* The keys have the same order as from meta_snapshot_take, so that the files are equal. */
@@ -187,9 +209,10 @@ bool meta_snapshot_equal(const struct meta *a, const struct meta *b)
 
 static int take_cluster(struct meta *m, json_t *records)
 {
-	return take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records)
-	       ?: take_nodes(m, records) ?: take_record(m, META_KEY_SITES, records)
-	       ?: take_record(m, "again", records) ?: take_record(m, "cluster", records);
+	static const char *const rest[] = {"node/", META_KEY_NETWORKS, META_KEY_SITES,
+					   "again", "cluster",	       NULL};
+
+	return take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records) ?: take_list(m, rest, records);
 }
 
 /* In this order, whatever is changed meanwhile, no record is older than the revision, and the nodes
@@ -354,27 +377,90 @@ static void name_last_copy(const struct xbd_conf *conf, const char *volume, char
 	snprintf(path, PATH_MAX, "%s/%s.%08x.records", etcd.copy_dir, volume, cluster);
 }
 
-int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
-			char *why, size_t why_size)
+static int save_copy(const struct meta *snapshot, const struct xbd_conf *conf, const char *label,
+		     char *why, size_t why_size)
 {
-	char path[PATH_MAX], dir[CONF_PATH_MAX], key[META_KEY_MAX];
+	char path[PATH_MAX], dir[CONF_PATH_MAX];
 
-	snprintf(key, sizeof(key), "volume/%s", volume);
-	if (!json_object_get(snapshot->ctx, key) && !json_object_get(snapshot->ctx, "cluster"))
-		return 0;
-	name_last_copy(conf, volume, path);
+	name_last_copy(conf, label, path);
 	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path), path);
 	(void)path_make_dir(dir); /* else the file says what is wrong */
 	return save_file(snapshot, path, true, why, why_size);
 }
 
-int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume)
+static bool has_volume(const struct meta *snapshot, const char *volume)
+{
+	char key[META_KEY_MAX];
+
+	snprintf(key, sizeof(key), "volume/%s", volume);
+	return json_object_get(snapshot->ctx, key);
+}
+
+int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
+			char *why, size_t why_size)
+{
+	if (!has_volume(snapshot, volume) && !json_object_get(snapshot->ctx, "cluster"))
+		return 0;
+	return save_copy(snapshot, conf, volume, why, why_size);
+}
+
+int meta_last_copy_save_all(const struct meta *common, json_t *texts, const struct xbd_conf *conf,
+			    char *why, size_t why_size)
+{
+	json_auto_t *records = json_copy(common->ctx);
+	const struct meta all = {.ops = &snapshot_ops, .ctx = records};
+	char key[META_KEY_MAX];
+	const char *name;
+	json_t *text;
+
+	XBD_ASSERT(meta_is_snapshot(common));
+	json_object_foreach(texts, name, text)
+	{
+		snprintf(key, sizeof(key), "volume/%s", name);
+		if (json_object_set(records, key, text))
+			return text_why(why, why_size, -ENOMEM, "out of memory");
+	}
+	return save_copy(&all, conf, ALL_LABEL, why, why_size);
+}
+
+static uint64_t read_mtime_ns(const char *path)
+{
+	struct stat st;
+
+	return lstat(path, &st) ? 0
+				: (uint64_t)st.st_mtim.tv_sec * NS_S + (uint64_t)st.st_mtim.tv_nsec;
+}
+
+int meta_last_copy_load_own(struct meta **out, const struct xbd_conf *conf, const char *volume)
 {
 	char path[PATH_MAX];
 
 	if (text_name(volume, "volume", NULL, 0))
 		return -EINVAL;
 	name_last_copy(conf, volume, path);
+	return load_file(out, path, true, NULL, 0);
+}
+
+/* A UUID as the label stands for a volume with its ancestors. */
+int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume)
+{
+	char path[PATH_MAX], of_all[PATH_MAX];
+	struct meta *all;
+
+	name_last_copy(conf, ALL_LABEL, of_all);
+	if (!volume)
+		return load_file(out, of_all, true, NULL, 0);
+	if (text_name(volume, "volume", NULL, 0))
+		return -EINVAL;
+	name_last_copy(conf, volume, path);
+	if (read_mtime_ns(of_all) > read_mtime_ns(path) &&
+	    !load_file(&all, of_all, true, NULL, 0)) {
+		if (has_volume(all, volume) || !xbd_uuid_parse(volume, &(struct xbd_uuid){0})) {
+			*out = all;
+			return 0;
+		}
+		meta_close(all);
+	}
 	return load_file(out, path, true, NULL, 0);
 }
 

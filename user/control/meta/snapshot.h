@@ -6,6 +6,8 @@
 #ifndef XBD_META_SNAPSHOT_H
 #define XBD_META_SNAPSHOT_H
 
+#include <jansson.h>
+
 #include "control/meta/meta.h"
 
 /* Read all records of m; with a name, of the volumes only this one. Errors in meta_why(m). */
@@ -16,6 +18,8 @@ int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out);
  */
 int meta_snapshot_begin(struct meta *m, struct meta **out);
 int meta_snapshot_finish(struct meta *m, struct meta *snapshot);
+/* In place of the second step, if only volumes have changed since `older` was finished. */
+void meta_snapshot_finish_from(const struct meta *older, struct meta *snapshot);
 struct meta *meta_snapshot_add(const struct meta *common, const char *volume, const char *text);
 bool meta_snapshot_equal(const struct meta *a, const struct meta *b);
 bool meta_is_snapshot(const struct meta *m);
@@ -28,7 +32,13 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
  * not kept, unless it is of all volumes: then the name is only a label. */
 int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
 			char *why, size_t why_size);
+/* The export service's copy of all volumes, which stands in for older ones. texts: by name. */
+int meta_last_copy_save_all(const struct meta *common, json_t *texts, const struct xbd_conf *conf,
+			    char *why, size_t why_size);
+/* volume: NULL = that copy. */
 int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume);
+/* The same, but never from the copy of all volumes, which takes long to parse. */
+int meta_last_copy_load_own(struct meta **out, const struct xbd_conf *conf, const char *volume);
 void meta_last_copy_remove(const struct xbd_conf *conf, const char *volume);
 
 #endif

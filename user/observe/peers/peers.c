@@ -106,8 +106,11 @@ static int list_members(struct peers *p)
 	const char *name;
 	json_t *o;
 	void *next;
-	int err = claims_load(&p->cl, &locks);
+	char end[XBD_NAME_MAX + 2];
+	int err;
 
+	snprintf(end, sizeof(end), "%s.", p->group);
+	err = claims_load_between(&p->cl, p->group, end, &locks);
 	if (err)
 		return err;
 	json_object_clear(p->members);

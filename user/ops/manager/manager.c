@@ -216,7 +216,7 @@ static int try_to_lead(struct manager *m)
 	char text[CLUSTER_WHY_MAX];
 	AUTO(nodes) nodes = {0};
 	json_auto_t *claims = NULL;
-	int err = cluster_open(m->cl, false) ?: claims_load(m->cl, &claims);
+	int err = cluster_open(m->cl, false) ?: claims_load_managers(m->cl, &claims);
 	const char *holder = claims_find(claims, &lead);
 	bool is_remote = !err && meta_is_remote(m->cl->meta); /* else a bid would never expire */
 

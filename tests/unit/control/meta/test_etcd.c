@@ -205,6 +205,41 @@ static void a_woken_watch_still_reports_changes(void **state)
 	close(fd);
 }
 
+static void put_text(struct meta *m, const char *key)
+{
+	uint64_t version;
+	char *old;
+
+	assert_int_equal(meta_get_optional(m, key, &old, &version), 0);
+	free(old);
+	assert_int_equal(meta_put(m, key, strdup("{}"), &version), 0);
+}
+
+static void a_focus_hides_other_volumes(void **state)
+{
+	static const char *const others[] = {"volume/fa", "volume/fc", "volume/fd-1", "relay/fc"};
+	struct meta *m = open_at(conf.meta), *other = open_at(conf.meta);
+	json_auto_t *names = json_pack("{s:n, s:n}", "fb", "fd");
+
+	meta_focus(m, names);
+	assert_int_equal(meta_await_news(m, 0, -1), META_CHANGED | META_RELAYED | META_COMMON);
+	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+		put_text(other, others[i]);
+	assert_int_equal(meta_await_news(m, 500, -1), 0);
+	put_text(other, "volume/fd");
+	assert_int_equal(meta_await_news(m, 3600 * 1000, -1), META_CHANGED);
+	put_text(other, "relay/fb");
+	assert_int_equal(meta_await_news(m, 3600 * 1000, -1), META_RELAYED);
+	put_text(other, "node/.f");
+	assert_int_equal(meta_await_news(m, 3600 * 1000, -1), META_CHANGED | META_COMMON);
+	json_object_set_new(names, "fe", json_null());
+	assert_true(meta_await_news(m, 0, -1) > 0);
+	put_text(other, "volume/fe");
+	assert_int_equal(meta_await_news(m, 3600 * 1000, -1), META_CHANGED);
+	meta_close(other);
+	meta_close(m);
+}
+
 static void versions_are_listed_from_the_first_name_to_the_last(void **state)
 {
 	static const char *const names[] = {"ra", "rb", "rc", "rc-1"};
@@ -307,6 +342,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_watch_tells_of_changes_only),
 		cmocka_unit_test(a_woken_watch_still_reports_changes),
 		cmocka_unit_test(versions_are_listed_from_the_first_name_to_the_last),
+		cmocka_unit_test(a_focus_hides_other_volumes),
 		cmocka_unit_test(a_request_is_relayed_without_a_change_of_records),
 		cmocka_unit_test(a_change_whose_answer_is_lost_is_found_done),
 		cmocka_unit_test(without_any_answer_it_is_not_called_undone),

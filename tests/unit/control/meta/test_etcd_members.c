@@ -141,15 +141,18 @@ static void a_dump_carries_all_keys_except_locks(void **state)
 
 static void a_watch_follows_a_lower_revision(void **state)
 {
-	json_auto_t *range = json_pack("{s:s, s:s}", "key", "YQ==", "range_end", "Yg==");
+	json_auto_t *ranges = json_pack("[{s:s, s:s}]", "key", "YQ==", "range_end", "Yg==");
+	json_auto_t *keys = json_array();
 	json_auto_t *put = call("kv/put", json_pack("{s:s}", "key", "YQ=="));
 	const json_t *header = json_object_get(put, "header");
 	const uint64_t revision = etcd_unpack_number(json_object_get(header, "revision"));
-	const time_t timeout = time(NULL) + 60;
+	const struct etcd_watch before = {ranges, revision + 1000, 300, -1};
+	const struct etcd_watch after = {ranges, revision - 1, 60000, -1};
 
-	etcd_client_watch(client, range, revision + 1000, 300, -1);
-	etcd_client_watch(client, range, revision - 1, 60000, -1);
-	assert_true(time(NULL) < timeout);
+	assert_int_equal(etcd_client_watch(client, &before, keys), 0);
+	assert_int_equal(etcd_client_watch(client, &after, keys), -EPIPE);
+	assert_int_equal(etcd_client_watch(client, &after, keys), 0);
+	assert_int_equal(json_array_size(keys), 1);
 }
 
 static void an_alarm_is_disarmed(void **state)

@@ -13,7 +13,8 @@ CALLS: list[tuple[str, set[str], str]] = [
      "the user xbd owns it: use sys/io/foreign.h"),
     # The exceptions check their peer's user, or connect within root's directory.
     (r"\bsockaddr_un\b(?:.|\n(?!\}))*?(?<![\w.>])connect\(",
-     {"sys/io/foreign.c", "sys/net/attach/fd_offer.c", "serve/frontend/nbd/client.c", "platform/csi/api.c"},
+     {"sys/io/foreign.c", "sys/io/service.c", "sys/net/attach/fd_offer.c", "serve/frontend/nbd/client.c",
+      "platform/csi/api.c"},
      "it follows links: use foreign_connect()"),
     # Each of these files locks something that other users cannot open, or passes their locks.
     (r"(?<![\w.>])flock\(|\bF_(OFD_)?SETLKW?\b",

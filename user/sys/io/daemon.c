@@ -76,6 +76,16 @@ int daemon_start(struct daemon *d, unsigned spin_us)
 	return err ? log_failed(err, "cannot catch signals", NULL) : 0;
 }
 
+void daemon_raise_file_limit(void)
+{
+	struct rlimit files;
+
+	if (!getrlimit(RLIMIT_NOFILE, &files)) {
+		files.rlim_cur = files.rlim_max;
+		(void)setrlimit(RLIMIT_NOFILE, &files);
+	}
+}
+
 static bool has_no_lock_limit(void)
 {
 	struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};

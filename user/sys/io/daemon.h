@@ -30,6 +30,8 @@ struct daemon {
 /* d is zeroed except `turn`. The first thing to start: no other thread may run yet. An error is
  * logged. */
 int daemon_start(struct daemon *d, unsigned spin_us);
+/* To its hard limit. */
+void daemon_raise_file_limit(void);
 /* Part of daemon_run. `with_future`: also what is allocated later. A refusal is logged. */
 void daemon_lock_memory(struct daemon *d, bool with_future);
 /* Turns until daemon_stop or a signal, which may have come already. An error is logged. */

@@ -25,6 +25,7 @@ static const struct {
 	[LOG_AGENT] = {"xbd-agent", "XBD_AGENT"},
 	[LOG_HOST] = {"xbd-host", "XBD_HOST"},
 	[LOG_WORKER] = {"xbd-worker", "XBD_WORKER"},
+	[LOG_SERVICE] = {"xbd-service", "XBD_SERVICE"},
 };
 
 static struct {

@@ -16,7 +16,15 @@
 #define LOG_PERIOD_MS 10000u
 #define LOG_KINDS_MAX 64u
 
-enum log_speaker { LOG_NODE, LOG_EXPORT, LOG_MANAGER, LOG_AGENT, LOG_HOST, LOG_WORKER };
+enum log_speaker {
+	LOG_NODE,
+	LOG_EXPORT,
+	LOG_MANAGER,
+	LOG_AGENT,
+	LOG_HOST,
+	LOG_WORKER,
+	LOG_SERVICE
+};
 
 /* name: of the node or of the volume; it is copied. quiet: log_info says nothing. */
 void log_open(enum log_speaker who, const char *name, bool quiet);

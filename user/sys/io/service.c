@@ -2,6 +2,7 @@
 #include "sys/io/service.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,37 +12,72 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define JOURNAL_SOCKET "/run/systemd/journal/socket"
+#include "sys/io/unix.h"
 
-/* path: a file's, or '@' and an abstract name. Never blocks. 0 or negative errno. */
-static int datagram_send(int fd, const char *path, const void *data, size_t len)
+#define FIRST_STORED_FD 3
+#define JOURNAL_SOCKET	"/run/systemd/journal/socket"
+
+/* path: a file's, or '@' and an abstract name. Returns the length of the address; 0 = invalid. */
+static socklen_t make_address(const char *path, struct sockaddr_un *to)
 {
-	struct sockaddr_un to = {.sun_family = AF_UNIX};
 	size_t n = strlen(path);
 
-	if (!n || n >= sizeof(to.sun_path) || (path[0] != '/' && path[0] != '@'))
-		return -EINVAL;
-	memcpy(to.sun_path, path, n);
+	*to = (struct sockaddr_un){.sun_family = AF_UNIX};
+	if (!n || n >= sizeof(to->sun_path) || (path[0] != '/' && path[0] != '@'))
+		return 0;
+	memcpy(to->sun_path, path, n);
 	if (path[0] == '@')
-		to.sun_path[0] = '\0';
-	if (sendto(fd, data, len, MSG_NOSIGNAL | MSG_DONTWAIT, (const struct sockaddr *)&to,
-		   (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n)) < 0)
+		to->sun_path[0] = '\0';
+	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n);
+}
+
+/* Never blocks. passed_fd may be -1. 0 or negative errno. */
+static int notify_manager(const char *state, int passed_fd)
+{
+	struct sockaddr_un to;
+	socklen_t len = make_address(getenv("NOTIFY_SOCKET") ?: "", &to);
+	int fd, err = 0;
+
+	if (!len)
+		return -ENOENT;
+	fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
 		return -errno;
-	return 0;
+	if (connect(fd, (const struct sockaddr *)&to, len) ||
+	    unix_send(fd, state, strlen(state), passed_fd) < 0)
+		err = -errno;
+	close(fd);
+	return err;
 }
 
 void service_tell(const char *state)
 {
-	const char *path = getenv("NOTIFY_SOCKET");
-	int fd;
+	(void)notify_manager(state, -1);
+}
 
-	if (!path)
-		return;
-	fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (fd < 0)
-		return;
-	(void)datagram_send(fd, path, state, strlen(state));
-	close(fd);
+int service_store_fd(const char *name, int fd)
+{
+	char removal[128], addition[128];
+
+	snprintf(removal, sizeof(removal), "FDSTOREREMOVE=1\nFDNAME=%s", name);
+	snprintf(addition, sizeof(addition), "FDSTORE=1\nFDPOLL=0\nFDNAME=%s", name);
+	return notify_manager(removal, -1) ?: notify_manager(addition, fd);
+}
+
+int service_take_fd(const char *name)
+{
+	const char *names = getenv("LISTEN_FDNAMES"), *pid = getenv("LISTEN_PID");
+
+	if (!names || !pid || strtoll(pid, NULL, 10) != getpid())
+		return -1;
+	for (int fd = FIRST_STORED_FD; *names; fd++) {
+		size_t len = strcspn(names, ":");
+
+		if (len == strlen(name) && !strncmp(names, name, len))
+			return fcntl(fd, F_SETFD, FD_CLOEXEC) ? -1 : fd;
+		names += len + (names[len] == ':');
+	}
+	return -1;
 }
 
 uint64_t service_watchdog_ns(void)
@@ -90,9 +126,12 @@ void journal_add_number(struct journal_entry *e, const char *name, unsigned long
 
 bool journal_send(const struct journal_entry *e)
 {
+	struct sockaddr_un to;
+	socklen_t len = make_address(JOURNAL_SOCKET, &to);
 	static int fd = -1;
 
 	if (fd < 0)
 		fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	return fd >= 0 && !datagram_send(fd, JOURNAL_SOCKET, e->text, e->len);
+	return fd >= 0 && sendto(fd, e->text, e->len, MSG_NOSIGNAL | MSG_DONTWAIT,
+				 (const struct sockaddr *)&to, len) >= 0;
 }

@@ -14,6 +14,14 @@ void service_tell(const char *state);
 /* The service manager ends a process that is silent for this long, in ns; 0 = it does not. */
 uint64_t service_watchdog_ns(void);
 
+/*
+ * The service manager keeps a duplicate for the next start of this unit, in place of the last one
+ * with that name. 0, or a negative errno; -ENOENT: there is no service manager.
+ */
+int service_store_fd(const char *name, int fd);
+/* What it has kept, or -1. Once for each name. */
+int service_take_fd(const char *name);
+
 /* Is standard error connected to the journal? Else log lines go to standard error itself. */
 bool journal_has_stderr(void);
 

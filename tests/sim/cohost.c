@@ -345,7 +345,8 @@ uint64_t cohost_deadline(const struct host *h)
 	return min_u64(min_u64(co, blk), min_u64(books_deadline(h), h->paths.due_at));
 }
 
-static void replace_coordinator(struct host *h, bool releases)
+/* False: the host has died. */
+static bool replace_coordinator(struct host *h, bool releases)
 {
 	struct sim *s = h->sim;
 	uint32_t old = h->inst;
@@ -355,7 +356,7 @@ static void replace_coordinator(struct host *h, bool releases)
 	if (releases)
 		co_close(h->co, host_now(h));
 	if (h->dies)
-		return;
+		return false;
 	TRACE(s, "co %u ends: %s", old, releases ? "handed over" : "fenced, stands by");
 	co_leave(h->co);
 	co_free(h->co);
@@ -367,8 +368,27 @@ static void replace_coordinator(struct host *h, bool releases)
 		front_resize(h, size);
 	checker_move(&s->chk, old, h->inst);
 	checker_ends(&s->chk, old);
+	return true;
+}
+
+static void stand_by(struct host *h)
+{
 	handover_stand_by(&h->front->handover, h->co, host_now(h));
 	host_touch(h);
+}
+
+bool cohost_park(struct host *h)
+{
+	struct handover *handover = &h->front->handover;
+
+	if (!front_can_park(h))
+		return false;
+	handover_suspend(handover, h->co, h->sim->opt.shards);
+	if (replace_coordinator(h, handover->role != HANDOVER_STANDBY)) {
+		front_adopt(h);
+		stand_by(h);
+	}
+	return true;
 }
 
 /* False: the stores know that the volume has grown, so this host must start again. */
@@ -406,8 +426,12 @@ void cohost_turn(struct host *h)
 	if (h->nbd)
 		nbdc_run(h);
 	event = front_run(h);
-	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST)
-		replace_coordinator(h, event == HANDOVER_RELEASE);
+	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST) {
+		if (replace_coordinator(h, event == HANDOVER_RELEASE))
+			stand_by(h);
+	} else if (s->opt.park && s->faulty && prng_permille(&s->fault, s->opt.park)) {
+		(void)cohost_park(h);
+	}
 	if (!co_is_fenced(h->co) || h->inflight || h->front->blk.holds_when_fenced)
 		return;
 	cohost_kill(h, "fenced");

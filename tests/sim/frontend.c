@@ -190,6 +190,35 @@ void front_start(struct host *h, uint64_t size, const struct co_standby_config *
 	front_reconnect(h);
 }
 
+bool front_can_park(struct host *h)
+{
+	struct front *f = h->front;
+
+	for (const struct sim_channel *c = f->channel; c < f->channel + FRONT_CHANNELS; c++)
+		if (c->ch.blk && has_requests(c))
+			return false;
+	return !h->dies && !h->nbd && !h->inflight && f->blk.holds_when_fenced && !is_pinned(h) &&
+	       f->handover.role != HANDOVER_OPENING && !f->handover.device;
+}
+
+void front_adopt(struct host *h)
+{
+	struct front *f = h->front;
+	struct handover old = f->handover;
+	bool is_known;
+
+	f->handover = (struct handover){.blk = &f->blk,
+					.is_pinned = is_pinned,
+					.has_device = has_device,
+					.ctx = h,
+					.cfg = old.cfg};
+	is_known = handover_continue(&f->handover, h->co, old.epochs, old.nepochs, old.inherited);
+	for (struct sim_channel *c = f->channel; c < f->channel + FRONT_CHANNELS; c++)
+		if (c->ch.blk && c->ch.wrote)
+			blk_channel_adopt_writer(&c->ch, !is_known);
+	handover_free(&old);
+}
+
 void front_resize(struct host *h, uint64_t size)
 {
 	h->front->blk.cfg.size = size;

@@ -49,6 +49,10 @@ void front_submit(struct host *h, struct co_req *r);
 enum handover_event front_run(struct host *h);
 /* The client disconnects without waiting for its requests, and a new one connects. */
 void front_reconnect(struct host *h);
+/* It is a standby without requests, and nothing keeps its volume here. */
+bool front_can_park(struct host *h);
+/* After handover_suspend: forgets all that a parcel does not carry. */
+void front_adopt(struct host *h);
 void front_note_departure(struct host *h, struct sim_channel *c);
 /* A write of data that was issued at this time has been acknowledged. */
 void front_note_write(struct host *h, uint64_t issued_at);

@@ -104,6 +104,8 @@ foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'],
         args: [sim, '--scenario', 'calm', '--seeds', sanitized ? '10' : '20|200', '--jobs', '2'] + args,
         suite: 'sim', timeout: 600)
 endforeach
+test('simulator, clients are parked', by_length, suite: 'sim', timeout: 900,
+    args: [sim, '--seeds', '60|2000', '--jobs', '2', '--set', 'standby=50', '--set', 'park=20', '--set', 'nbd=0'])
 test('simulator, standbys disturb nobody', sim,
     args: ['--scenario', 'calm', '--seeds', '200', '--jobs', '2', '--set', 'standby=100'],
     suite: 'sim', timeout: 300)

@@ -65,6 +65,7 @@
 	X(nbd, "NBD connections per coordinator; 0 = its clients do without")                      \
 	X(hang_up, "commands before which an NBD client hangs up, of 1000")                        \
 	X(max_iops, "rate limit of each host; 0 = none")                                           \
+	X(park, "per mille of a standby's idle turns in which a new process adopts its clients")   \
 	X(few_buffers, "the block layer has only 2 MiB")                                           \
 	X(partial, "reads and writes of parts of blocks, of 100")                                  \
 	X(max_blocks, "longest operation, blocks")                                                 \

@@ -283,6 +283,7 @@ static void still_hold(struct play *p)
 	X("CO find the volume free", play_finds_volume_free, NULL, "while it watches")             \
 	X("CO find the volume in use", play_finds_volume_in_use, NULL, "while it watches")         \
 	X("CO get a new client", change_client, NULL, "the old one leaves without its replies")    \
+	X("CO park its clients", play_park, NULL, "and a new process adopts them")                 \
 	X("CO lose its clients", play_disconnect, NULL, "which have no requests")                  \
 	X("CO get a second client", play_add_client, NULL, "which sends the next requests")        \
 	X("CO is told to take over", play_summon, serves, "as by volume handover")                 \

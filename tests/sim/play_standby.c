@@ -40,6 +40,12 @@ void play_disconnect(struct play *p)
 	host_touch(the_co(p));
 }
 
+void play_park(struct play *p)
+{
+	if (!cohost_park(the_co(p)))
+		play_wrong(p, "it is no standby, or has requests");
+}
+
 void play_add_client(struct play *p)
 {
 	struct front *f = the_co(p)->front;

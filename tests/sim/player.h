@@ -244,6 +244,7 @@ void play_end_reload(struct play *p);
 void play_has_not_written(struct play *p);
 void play_finds_volume_free(struct play *p);
 void play_finds_volume_in_use(struct play *p);
+void play_park(struct play *p);
 void play_disconnect(struct play *p);
 
 static inline struct host *the_co(struct play *p)

@@ -321,6 +321,8 @@ void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 struct host *cohost_start(struct sim *s);
 /* ... on this host, which is free; as a standby unless that is NULL. */
 void cohost_start_on(struct host *h, const struct co_standby_config *standby);
+/* As a restart of the export service. False: a client has a request. */
+bool cohost_park(struct host *h);
 void cohost_kill(struct host *h, const char *why);
 void cohost_packet(struct host *h, uint8_t from, const struct xbd_msg *m);
 /* An acknowledgement that ends in shared memory. */

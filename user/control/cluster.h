@@ -48,6 +48,7 @@ struct cluster {
 	int64_t since_ms;    /* a site that has failed since then is not tried again; 0 = now */
 	struct silent_node silent[CLUSTER_SILENT_MAX];
 	unsigned nsilent;
+	bool awaits_once; /* nor does a query with a longer timeout wait for those */
 	/* Replaces the sleep of a process that must stay responsive; may be NULL. */
 	void (*sleep_ms)(void *ctx, unsigned ms);
 	void *sleep_ctx;

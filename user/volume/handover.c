@@ -79,6 +79,15 @@ bool handover_inherit(struct handover *h, struct co *co, const uint32_t *epochs,
 	return true;
 }
 
+bool handover_continue(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n,
+		       bool inherited)
+{
+	if (h->nepochs || !handover_inherit(h, co, epochs, n))
+		return false;
+	h->inherited = inherited;
+	return true;
+}
+
 void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns)
 {
 	struct co_standby_config cfg;
@@ -293,6 +302,14 @@ static void remember_epochs(struct handover *h, const struct co *co, uint32_t ns
 	for (h->nepochs = 0;
 	     h->epochs && h->nepochs < nshards && co_shard_status(co, h->nepochs, &st);)
 		h->epochs[h->nepochs++] = st.served_epoch;
+}
+
+void handover_suspend(struct handover *h, const struct co *co, uint32_t nshards)
+{
+	if (h->role != HANDOVER_SERVING && h->role != HANDOVER_LEAVING)
+		return;
+	remember_epochs(h, co, nshards);
+	blk_mark_writers(h->blk);
 }
 
 static enum handover_event step_leaver(struct handover *h, struct co *co, uint32_t nshards)

@@ -87,6 +87,11 @@ struct handover {
  * whether it can wait as a writer; never while the coordinator opens or serves the volume.
  */
 bool handover_inherit(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n);
+/* The connected clients pass to another process, which gets `epochs`. No request may follow. */
+void handover_suspend(struct handover *h, const struct co *co, uint32_t nshards);
+/* In that process, in place of handover_inherit. `inherited`: as it was in the first one. */
+bool handover_continue(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n,
+		       bool inherited);
 /* In place of co_open. */
 void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns);
 /*

@@ -167,8 +167,7 @@ static int find_renamed(const struct meta_volume *v, const struct xbd_conf *conf
 	return rank;
 }
 
-/* -1: this host is not a named standby. */
-static int find_standby_rank(const struct meta_volume *v, const struct xbd_conf *conf)
+int volume_find_standby_rank(const struct meta_volume *v, const struct xbd_conf *conf)
 {
 	char host[256] = "";
 	int rank;
@@ -181,7 +180,7 @@ static int find_standby_rank(const struct meta_volume *v, const struct xbd_conf 
 
 struct volume_config volume_plan_config(const struct volume_plan *p, const struct xbd_conf *conf)
 {
-	int place = find_standby_rank(&p->v, conf);
+	int place = volume_find_standby_rank(&p->v, conf);
 
 	if (p->snapshot)
 		return (struct volume_config){.conf = conf,
@@ -257,7 +256,7 @@ static int check_free(struct cluster *cl, const struct meta_volume *v, bool is_p
 	if (cl->conf->export.take_over != CONF_TAKE_IF_FREE)
 		return 0;
 	/* A program may be a guest that was started twice. An export is an administrator's. */
-	if (find_standby_rank(v, cl->conf) >= 0)
+	if (volume_find_standby_rank(v, cl->conf) >= 0)
 		return is_program ? GUARD(PROGRAM_SPARES_CLIENTS, take_over_if_unused(cl, v)) : 0;
 	do
 		err = take_over_query(cl, v, OPENER_IF_FREE);

@@ -125,6 +125,8 @@ void volume_start(struct volume *vol)
 		co_open_if_free(vol->co, volume_now(vol), cfg->free_epoch);
 	else
 		co_open(vol->co, volume_now(vol));
+	if (cfg->is_offered && cfg->free_epoch)
+		co_standby_take_if_free(vol->co, cfg->free_epoch);
 }
 
 /* Commands find the owner by the name of its control socket. */
@@ -191,6 +193,8 @@ static int reopen_with(struct volume *vol, struct standby_query *q)
 	cfg.read_only = vol->cfg->read_only;
 	cfg.silence_ms = vol->cfg->silence_ms;
 	cfg.admin_optional = vol->cfg->admin_optional;
+	if (vol->cfg->is_offered)
+		volume_config_offer(&cfg);
 	/* Another standby on this host may have the socket's name, so that is retried. */
 	cfg.no_admin = true;
 	vol->standby.digest =

@@ -44,6 +44,11 @@ bool volume_is_fenced(const struct volume *vol)
 	return vol->co && co_is_fenced(vol->co) && vol->resume.state == RESUME_OFF;
 }
 
+bool volume_is_blind(const struct volume *vol)
+{
+	return vol->co && co_standby_state(vol->co) == CO_STANDBY_BLIND;
+}
+
 uint32_t volume_served_epoch(const struct volume *vol, uint32_t index)
 {
 	struct co_shard_status s;

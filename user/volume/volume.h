@@ -92,12 +92,20 @@ struct volume_config {
 	bool stands_by;	       /* its control socket is of the kind "standby" */
 	bool waits;	       /* opens the volume only when it is free */
 	bool only_watches;     /* set by volume_begin_watch */
+	bool is_offered;       /* by the export service: see volume_config_offer */
 	bool standby_named;    /* the record names this host */
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
 	uint32_t silence_ms;   /* as in struct co_standby_config */
 	uint32_t free_epoch;   /* as in co_open_if_free; 0 = it fences any owner */
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
 };
+
+/* To the export service, a volume without named standbys names every host. */
+static inline void volume_config_offer(struct volume_config *cfg)
+{
+	cfg->is_offered = true;
+	cfg->standby_named |= !cfg->standby_rank;
+}
 
 /* Callbacks must not call the volume. A program has only the first two. */
 struct volume_ops {
@@ -321,6 +329,8 @@ bool volume_has_diverged(const struct volume *vol);
 /* As co_take_space. */
 int volume_take_space(struct volume *vol, uint64_t offset, uint64_t bytes);
 bool volume_is_fenced(const struct volume *vol);
+/* It stands by, and reaches too few nodes to tell whether the volume has an owner. */
+bool volume_is_blind(const struct volume *vol);
 /* The last epoch in which this process served the shard. */
 uint32_t volume_served_epoch(const struct volume *vol, uint32_t index);
 /* May another owner have written to the shard after `epoch`, and before this one? */

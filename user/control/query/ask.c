@@ -171,7 +171,7 @@ void ask_add(struct ask *a, struct wire_call call)
 	s = find_silent(a->cl, &call);
 	call.err = a->batch->keys_err;
 	call.why = call.err ? a->cl->keys_why : NULL;
-	if (!call.err && s && s->timeout_ms >= a->timeout_ms) {
+	if (!call.err && s && (s->timeout_ms >= a->timeout_ms || a->cl->awaits_once)) {
 		call.err = s->err;
 		call.why = s->why;
 	}

@@ -66,7 +66,8 @@ static bool drop_part(json_t *report)
 	    drop_disk(json_object_get(report, "disks")))
 		return true;
 	/* A part of these would pass for all. */
-	return !(json_object_del(report, "standbys") & json_object_del(report, "exports"));
+	return !(json_object_del(report, "standbys") & json_object_del(report, "exports") &
+		 json_object_del(report, "unserved"));
 }
 
 char *host_report_format(const json_t *report)

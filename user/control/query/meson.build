@@ -26,6 +26,7 @@ control_src += files(
     'reconcile_group.c',
     'remotes.c',
     'revision.c',
+    'service.c',
     'take_over.c',
     'unlock.c',
     'view.c',

@@ -6,6 +6,7 @@
 #include "control/admin/line.h"
 #include "control/query/ask.h"
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "control/query/holdings.h"
 #include "control/query/lost.h"
 #include "engine/core/record.h"
@@ -176,6 +177,26 @@ int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum 
 	return err ?: take_over_judge(cl, &nodes, &copies, opener);
 }
 
+uint32_t take_over_find_unclosed(struct cluster *cl, const struct meta_volume *v)
+{
+	AUTO(nodes) nodes = {0};
+	AUTO(copies) c = {0};
+	unsigned closed = 0;
+	int stores;
+
+	if (nodes_load(cl, &nodes) || copies_ask(&c, cl, &nodes, v))
+		return 0;
+	for (unsigned k = 0; k < XBD_SLOTS; k++)
+		closed += c.of[0][k].closed;
+	if (closed > v->replicas / 2)
+		return 0;
+	c.patience_ms = TAKE_OVER_SILENCE_MS;
+	stores = copies_check_free(&c, cl);
+	if (stores && (stores != -EBUSY || find_last_owner(cl, &c, stores) != OWNER_DEAD_HERE))
+		return 0;
+	return copies_epoch(&c, 0);
+}
+
 int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener opener)
 {
 	return take_over_query_epoch(cl, v, opener, &(uint32_t){0});
@@ -246,6 +267,7 @@ int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeou
 {
 	struct deadline d = {timeout_ms, HANDOVER_POLL_MS}, absence = {STANDBY_ABSENT_MS, 20};
 
+	(void)service_open(cl, volume);
 	deadline_note_progress(&d);
 	while (!is_served_here(cl, volume)) {
 		json_int_t left_ms = d.first_ms + timeout_ms - clock_now_ms();

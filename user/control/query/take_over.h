@@ -46,6 +46,12 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener
 int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum opener opener,
 			  uint32_t *epoch);
 
+/*
+ * The epoch of a volume that is free although no store has heard it closed, as when it is new or
+ * its nodes have restarted; else 0. A standby would first have to watch it for a lease.
+ */
+uint32_t take_over_find_unclosed(struct cluster *cl, const struct meta_volume *v);
+
 /* Has a store heard the last owner, but none its RELEASE? */
 bool take_over_was_left_open(const struct copies *c);
 /* Is its last owner one without clients, as were all after the epoch `since`? */

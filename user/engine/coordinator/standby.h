@@ -38,6 +38,8 @@ void co_standby_configure(struct co *co, const struct co_standby_config *cfg);
  * was faster, it gives way as a standby does, and co_has_begun_opening is false from then on.
  */
 void co_open_if_free(struct co *co, uint64_t now_ns, uint32_t last_epoch);
+/* The same directly after co_stand_by; if it gives way, it goes on watching. */
+void co_standby_take_if_free(struct co *co, uint32_t last_epoch);
 bool co_has_begun_opening(const struct co *co);
 /* Do clients wait whose requests the host holds back? */
 void co_standby_set_wanted(struct co *co, bool wanted);

@@ -13,9 +13,8 @@
 #include "serve/frontend/vhost/server.h"
 #include "sys/io/log.h"
 #include "sys/io/patience.h"
-#include "sys/io/service.h"
 
-#define STOP_MS	   5000u /* timeout for requests in flight at shutdown */
+#define PARKED_MS  100u /* for lagging replicas, while clients wait for the next worker */
 #define UNFINISHED "stopped with requests unfinished"
 
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
@@ -35,6 +34,7 @@ static int create_frontends(struct export *x)
 		.task = volume->task,
 		.calls = &x->worker->hub.calls,
 		.blk = &x->vol.blk,
+		.only_adopts = x->args->parcels,
 	};
 	for (unsigned i = 0; !err && i < EXPORT_FRONTENDS; i++) {
 		struct frontend *f = &x->frontends[i];
@@ -66,7 +66,9 @@ static void accept_clients(struct export *x)
 	FOR_FRONTENDS (f, x) {
 		f->ops->accept(f->state, uri, sizeof(uri));
 	}
-	if (x->worker->cfg.is_for_many)
+	if (x->args->parcels)
+		export_adopt_parcels(x);
+	else if (x->worker->cfg.is_for_many)
 		log_print_ready(uri);
 	else
 		log_ready(uri);
@@ -97,21 +99,6 @@ static void log_line(void *ctx, bool warning, const struct log_subject *about, c
 		log_info("%s", text);
 	log_about(NULL);
 	log_select(before);
-}
-
-void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text)
-{
-	char status[VOLUME_WHY_MAX];
-
-	if (!text && !w->is_reported)
-		return;
-	waiting_report(w, well, text);
-	if (worker->cfg.is_for_many) {
-		loop_task_wake(&worker->report);
-		return;
-	}
-	snprintf(status, sizeof(status), "STATUS=%s", text ?: "");
-	service_tell(status);
 }
 
 static void report_wait(void *ctx, bool well, const char *text)
@@ -209,11 +196,6 @@ static void begin_sync(struct export *x)
 		begin_close(x);
 }
 
-bool export_has_clients(struct export *x)
-{
-	return x->accepts && x->phase == EXPORT_SERVING && export_count_clients(x);
-}
-
 /* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
 static bool is_stop_awaited(struct export *x)
 {
@@ -224,10 +206,12 @@ static bool is_stop_awaited(struct export *x)
 static void begin_stop(struct export *x)
 {
 	x->stop_ms = is_stop_awaited(x) ? VOLUME_STOP_AWAITED_MS : VOLUME_STOP_MS;
+	x->stop_ms = x->has_parked ? PARKED_MS : x->stop_ms;
+	x->park_until_ns = 0;
 	x->was_fenced = volume_is_fenced(&x->vol);
-	blk_set_limits(&x->vol.blk, &(struct rate_limits){0}); /* they would outlast STOP_MS */
+	blk_set_limits(&x->vol.blk, &(struct rate_limits){0}); /* they would outlast the stop */
 	if (x->accepts && volume_is_open(&x->vol) && !x->was_fenced) {
-		x->due_ns = now_of(x) + STOP_MS * NS_MS;
+		x->due_ns = now_of(x) + (x->has_parked ? PARKED_MS : EXPORT_STOP_MS) * NS_MS;
 		enter_phase(x, EXPORT_DRAINING);
 	} else {
 		begin_sync(x);
@@ -305,7 +289,7 @@ static void try_to_start(struct export *x)
 		return;
 	}
 	if (!cfg->maintenance) {
-		export_adopt_device(x);
+		export_adopt_device(x, x->args->parcels && export_inherit_parcels(x));
 		export_adopt_writers(x);
 	}
 	volume_start(&x->vol);
@@ -350,12 +334,33 @@ static void send_and_wait(struct export *x, uint64_t until)
 		loop_task_wake_at(x->vol.task, deadline);
 }
 
+static void continue_parking(struct export *x)
+{
+	bool is_quiet = export_pause(x, true);
+
+	if (!is_quiet && now_of(x) < x->park_until_ns && !x->worker->daemon.hurry) {
+		send_and_wait(x, x->park_until_ns);
+	} else if (!is_quiet && x->may_stay) {
+		x->park_until_ns = 0;
+		(void)export_pause(x, false);
+		send_and_wait(x, 0);
+	} else {
+		export_park(x, is_quiet);
+		x->has_parked = x->is_stopping = true;
+		begin_stop(x);
+	}
+}
+
 static void serve_clients(struct export *x)
 {
 	int err;
 
 	move_requests(x);
 	err = x->vol.snapshot ? 0 : volume_run_standby(&x->vol);
+	if (!err && x->park_until_ns) {
+		continue_parking(x);
+		return;
+	}
 	if (!err) {
 		send_and_wait(x, UINT64_MAX);
 		return;
@@ -387,7 +392,7 @@ static void sync_replicas(struct export *x)
 {
 	volume_step(&x->vol);
 	(void)follow_device(x); /* a resync can begin an epoch, which the next export must know */
-	volume_continue_stop(&x->vol, !x->is_unfinished && !x->worker->daemon.hurry);
+	volume_continue_stop(&x->vol, !x->is_unfinished && !x->hurries && !x->worker->daemon.hurry);
 	if (volume_is_open(&x->vol))
 		loop_task_wake_at(x->vol.task, volume_send_stopping(&x->vol));
 	else
@@ -458,12 +463,4 @@ void export_stop(struct export *x)
 {
 	x->is_stopping = true;
 	loop_task_wake(x->args->volume.task);
-}
-
-bool export_needs_process(const struct export *x)
-{
-	for (unsigned i = 0; i < x->nfrontends; i++)
-		if (x->frontends[i].ops == &ublk_frontend)
-			return ublk_frontend.count_clients(x->frontends[i].state);
-	return false;
 }

@@ -5,6 +5,7 @@
  *   worker     the process, with any number of volumes; worker_admin: its control socket
  *   worker_volume   a volume waits for its turn, and starts over; look_up: reads its metadata
  *   export     a volume opens, serves and closes, in steps that never block
+ *   on_demand  a worker of the export service; parking: connections pass to the next worker
  *   frontend   the interface of a front end
  *   nbd, vhost, ublk   the front ends; client_access: which clients they accept
  *   mapped     the block device that `xbd map` created
@@ -20,6 +21,7 @@ struct export_args {
 	const char *export_name;     /* that NBD clients ask for; NULL = volume */
 	bool quiet;		     /* no log lines about what is normal */
 	bool awaits_promotion;	     /* the worker starts it again after a demotion */
+	struct list *parcels; /* connections to adopt, and those that it parks; NULL = it listens */
 	void *ctx;
 	/* Once, when nothing else can keep it from starting. 0, or a logged error. May be NULL. */
 	int (*before_opening)(void *ctx);

@@ -10,6 +10,7 @@
 #include "sys/config/config.h"
 #include "sys/io/log.h"
 #include "sys/io/loop_call.h"
+#include "sys/io/parcel.h"
 
 /* Everything is borrowed until `destroy`. */
 struct frontend_args {
@@ -20,6 +21,7 @@ struct frontend_args {
 	struct loop_task *task; /* to be woken by every event that gives `run` or the volume work */
 	struct loop_calls *calls; /* for what may block */
 	struct blk *blk;	  /* usable from `listen` on */
+	bool only_adopts;	  /* the export service has the sockets */
 	bool may_retry;		  /* `listen` will be called again after -EADDRINUSE */
 	bool process_continues;	  /* it outlives the volume; set before `disconnect` */
 };
@@ -49,6 +51,11 @@ struct frontend_ops {
 	 * it returns true: the kernel has finished with the connections. May be NULL.
 	 */
 	bool (*disconnect)(void *state);
+	/* As in nbd/parking.h. Without the other three, it cannot be resumed, and is drained. */
+	bool (*pause)(void *state, bool is_paused);
+	void (*park)(void *state, struct parcel *p, json_t *entries);
+	void (*adopt)(void *state, struct parcel *p, const json_t *entry, bool is_known);
+	const char *protocol; /* of its entries */
 	/* After `disconnect`, unless `accept` was never called. */
 	void (*destroy)(void *state);
 	unsigned (*count_clients)(const void *state);

@@ -4,8 +4,17 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "control/meta/holder.h"
+#include "control/meta/snapshot.h"
+#include "control/query/look_up.h"
+#include "control/query/service.h"
 #include "serve/device/device.h"
+#include "serve/export/root_request.h"
+
+#define ETCD_QUICK_MS	 200u /* then a client that waits gets the cached copy */
+#define NODES_QUICK_MS	 60u
+#define KEY_REQUESTS_MAX 2u
 
 /* Only the loop's thread may log. */
 static void keep_note(void *ctx, const char *text)
@@ -28,13 +37,57 @@ static bool is_worth_waiting(const struct look_up *l)
 	return !l->opening.is_refused && !(l->err == -XBD_ENOTFOUND && l->needs_record);
 }
 
-static void run_attempt(struct loop_call *call)
+/* The volume's last owner may have died together with a node and a member of etcd. */
+static int open_quickly(struct look_up *l)
 {
-	struct look_up *l = container_of(call, struct look_up, call);
+	uint32_t etcd_ms = l->conf.etcd.timeout_ms;
+	unsigned nodes_ms = l->opening.timeout_ms;
+	int err;
+
+	l->conf.etcd.timeout_ms = (uint32_t)min_u64(etcd_ms, ETCD_QUICK_MS);
+	l->opening.timeout_ms = nodes_ms == LOOK_UP_PATIENT_MS ? nodes_ms : NODES_QUICK_MS;
+	l->cl.awaits_once = true;
+	err = volume_plan_open(&l->plan, &l->cl, &l->opening);
+	if (!err &&
+	    l->cl.nsilent * 2 >= l->plan.v.replicas) /* checks that need them were skipped */
+		err = -ENOTCONN;
+	if (!err)
+		l->opening.epoch = take_over_find_unclosed(&l->cl, &l->plan.v);
+	l->conf.etcd.timeout_ms = etcd_ms;
+	l->opening.timeout_ms = nodes_ms;
+	l->cl.awaits_once = false;
+	return err;
+}
+
+static bool may_blame_haste(int err)
+{
+	return err == META_EUNREACHABLE || err == -ENOTCONN || err == -XBD_ENOTFOUND ||
+	       err == -XBD_ESTALE || err == -ERR_METADATA_OUTDATED;
+}
+
+static void look_up_on_demand(struct look_up *l)
+{
+	l->opening.epoch = 0;
+	/* The last worker has kept the copy current, and all of its volumes come at once. */
+	if (l->prefers_copy && l->stands_by)
+		(void)meta_last_copy_load_own(&l->cl.meta, &l->conf, l->name);
+	l->prefers_copy = false;
+	l->err = l->stands_by ? open_quickly(l) : META_EUNREACHABLE;
+	if (may_blame_haste(l->err)) {
+		cluster_close(&l->cl);
+		l->err = volume_plan_open(&l->plan, &l->cl, &l->opening);
+	}
+	l->is_worth_waiting =
+		l->err == -ENOTCONN || l->err == META_EUNREACHABLE ||
+		(l->err == -EACCES && l->opening.is_refused &&
+		 l->key_requests++ < KEY_REQUESTS_MAX && root_request_send(l->plan.v.name));
+}
+
+static void look_up_for_export(struct look_up *l)
+{
 	struct volume_opening *o = &l->opening;
 	struct mapped_device d;
 
-	l->cl.stop_fd = call->stop_fd;
 	for (;; o->opener = OPENER_FORCED) {
 		l->err = volume_plan_open(&l->plan, &l->cl, o);
 		l->is_worth_waiting = l->err && is_worth_waiting(l);
@@ -48,6 +101,19 @@ static void run_attempt(struct loop_call *call)
 		    !(l->stands_by || (l->declares_lost && l->err == -ENOTCONN)))
 			break;
 	}
+	l->is_in_service = !l->err && (l->err = service_yield(&l->cl, l->name));
+	l->is_worth_waiting |= l->is_in_service && l->waits;
+}
+
+static void run_attempt(struct loop_call *call)
+{
+	struct look_up *l = container_of(call, struct look_up, call);
+
+	l->cl.stop_fd = call->stop_fd;
+	if (l->on_demand)
+		look_up_on_demand(l);
+	else
+		look_up_for_export(l);
 	cluster_close(&l->cl); /* the next attempt reads all again: nodes may have new addresses */
 }
 

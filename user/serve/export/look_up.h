@@ -17,12 +17,16 @@ struct look_up {
 	struct cluster cl;
 	struct volume_opening opening; /* the caller sets `opener` and `timeout_ms` */
 	bool waits, declares_lost;
+	bool on_demand;	   /* opening.epoch is then set only if the volume can be taken at once */
+	bool prefers_copy; /* of the metadata, for the next attempt */
+	unsigned key_requests;
 	bool needs_record; /* a volume that does not exist is not waited for */
 	bool stands_by;	   /* also a result: a mapped device needs a standby */
 
 	/* Results; cl.why has the cause of an error. */
 	int err;
 	bool is_worth_waiting;
+	bool is_in_service; /* the export service has its clients */
 	struct volume_plan plan;
 	char *notes[LOOK_UP_NOTES_MAX]; /* the caller may take them */
 

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "serve/export/private.h"
+#include "serve/export/root_request.h"
 #include "sys/io/log.h"
 #include "serve/device/device.h"
 #include "sys/io/process.h"
@@ -92,8 +93,10 @@ static void start_xbd(const struct export *x, const char *word, const char *opti
 	struct helper *h;
 	int err = -ENOMEM;
 
-	if (geteuid()) /* whoever started this as another user calls "xbd map --again" */
+	if (geteuid()) { /* whoever started this as another user calls "xbd map --again" */
+		(void)root_request_send(x->args->volume.volume);
 		return;
+	}
 	h = calloc(1, sizeof(*h));
 	if (h) {
 		h->program = (struct program){.words = argv,
@@ -273,13 +276,14 @@ static bool has_local_owner(const struct export *x)
 	return err != -ENOENT && err != -ECONNREFUSED;
 }
 
-void export_adopt_device(struct export *x)
+void export_adopt_device(struct export *x, bool is_connected)
 {
 	struct line last = x->line;
 	struct mapped_device d;
+	bool exists = find_device(x, &d);
 
-	x->awaits_reconnect = find_device(x, &d);
-	if (!x->awaits_reconnect || !x->vol.co || has_local_owner(x))
+	x->awaits_reconnect = exists && !is_connected;
+	if (!exists || follows_handovers(x, &d) || !x->vol.co || has_local_owner(x))
 		return;
 	x->served.gen = generation_of(x);
 	line_read(&last);

@@ -4,7 +4,7 @@ lib_clients = static_library('xbd_clients', 'client_access.c', 'access_call.c', 
 clients = declare_dependency(link_with: lib_clients, dependencies: [config, nbd])
 export_deps = [open_volume, device, nbd, ublk, vhost]
 lib_export = static_library('xbd_export', 'export.c', 'status.c', 'writers.c', 'mapped.c', 'nbd.c', 'ublk.c', 'vhost.c',
-    'look_up.c', 'worker.c', 'worker_admin.c', 'worker_set.c', 'worker_volume.c',
+    'look_up.c', 'on_demand.c', 'parking.c', 'worker.c', 'worker_admin.c', 'worker_set.c', 'worker_volume.c',
     include_directories: inc, dependencies: export_deps)
 export = declare_dependency(link_with: lib_export, include_directories: inc, dependencies: export_deps)
 export = declare_dependency(dependencies: [export, clients])

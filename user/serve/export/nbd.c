@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "serve/export/client_access.h"
 #include "serve/export/private.h"
-#include "serve/frontend/nbd/server.h"
+#include "serve/frontend/nbd/parking.h"
 #include "sys/io/log.h"
 
 #define NBD_PORT 10809
@@ -103,6 +103,7 @@ static int open_server(void *state)
 		.conns_max = c->connections_max,
 		.handshake_ms = c->handshake_ms,
 		.task = x->args->task,
+		.only_adopts = x->args->only_adopts,
 		.accepts_later = true,
 	};
 	char why[NBD_WHY];
@@ -195,6 +196,21 @@ static bool drain_server(void *state)
 	if (x->nbd)
 		nbd_server_shutdown(x->nbd);
 	return !x->nbd || nbd_server_is_drained(x->nbd);
+}
+
+static bool pause_server(void *state, bool is_paused)
+{
+	return nbd_server_pause(((struct nbd_front *)state)->nbd, is_paused);
+}
+
+static void park_clients(void *state, struct parcel *p, json_t *entries)
+{
+	nbd_server_park(((struct nbd_front *)state)->nbd, p, entries);
+}
+
+static void adopt_client(void *state, struct parcel *p, const json_t *entry, bool is_known)
+{
+	nbd_server_adopt(((struct nbd_front *)state)->nbd, p, entry, is_known);
 }
 
 static bool disconnect_clients(void *state)
@@ -329,6 +345,10 @@ const struct frontend_ops nbd_frontend = {
 	.run = run_server,
 	.has_work = has_work,
 	.drain = drain_server,
+	.pause = pause_server,
+	.park = park_clients,
+	.adopt = adopt_client,
+	.protocol = "nbd",
 	.disconnect = disconnect_clients,
 	.destroy = destroy_front,
 	.count_clients = count_clients,

@@ -13,6 +13,7 @@
 
 #define EXPORT_URI_MAX	 1024
 #define EXPORT_FRONTENDS 3
+#define EXPORT_STOP_MS	 5000u /* timeout for requests in flight at shutdown */
 
 struct frontend {
 	const struct frontend_ops *ops;
@@ -35,6 +36,10 @@ struct export
 	enum export_phase phase;
 	bool is_stopping;
 	bool was_fenced, is_unfinished; /* when it stopped */
+	bool hurries;			/* it does not wait for lagging replicas */
+	bool may_stay, has_parked;
+	uint64_t park_until_ns;		/* for requests to end; 0 = it is not parking */
+	const struct parcel *inherited; /* the one whose writers the volume knows */
 	unsigned stop_ms;		/* for lagging replicas */
 	unsigned tries;			/* to listen */
 	uint64_t due_ns;		/* of the next try, or the end of draining */
@@ -81,11 +86,6 @@ struct export *export_new(struct worker *w, const struct export_args *args, stru
 /* One run of the task. True: it has closed, x->err is as from export_run(), and free() follows. */
 bool export_step(struct export *x);
 void export_stop(struct export *x);
-/* It has a ublk device, which only the end of the process can pass on to the next export. */
-bool export_needs_process(const struct export *x);
-bool export_has_clients(struct export *x);
-/* As waiting_report(), and also to the service manager. */
-void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text);
 
 /* When a client could last write. Later releases must be able to read it. */
 struct writer_record {
@@ -96,8 +96,26 @@ struct writer_record {
 	uint32_t epoch[XBD_SHARDS_MAX];
 };
 
-/* status.c. See struct volume_ops. */
+/* parking.c */
+/* It parks its connections and stops. If their requests take longer, it may instead serve on. */
+void export_begin_parking(struct export *x, unsigned timeout_ms, bool may_stay);
+/* True: all connections can be parked. */
+bool export_pause(struct export *x, bool is_paused);
+void export_park(struct export *x, bool is_quiet);
+/* Before volume_start. Returns whether a parcel has the connection of the mapped device. */
+bool export_inherit_parcels(struct export *x);
+void export_adopt_parcels(struct export *x);
+
+/* status.c */
+/* It has a ublk device, which only the end of the process can pass on to the next export. */
+bool export_needs_process(const struct export *x);
+bool export_has_clients(struct export *x);
+/* Also those in their handshake. */
+bool export_has_connections(const struct export *x);
+/* As waiting_report(), and also to the service manager. */
+void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text);
 unsigned export_count_clients(struct export *x);
+/* See struct volume_ops. */
 void export_add_status(void *ctx, json_t *reply);
 bool export_is_status_ready(void *ctx);
 bool export_is_stalled(void *ctx);
@@ -129,7 +147,7 @@ bool export_has_device(void *ctx);
 /* As device_list_briefly, at some time during this loop iteration. */
 bool export_look_up_device(const struct export *x, struct mapped_device *d);
 /* Before volume_start: a device of an earlier export waits for the volume. */
-void export_adopt_device(struct export *x);
+void export_adopt_device(struct export *x, bool is_connected);
 /* "xbd map" has created or reconnected the device. */
 void export_connect_device(struct export *x);
 /* After each volume_run_standby. Returns when it is due again. */

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* What an export and its front ends add to the replies on the volume's control socket. */
+/* What an export and its front ends report: on the volume's control socket, and to the worker. */
+#include <stdio.h>
 #include <string.h>
 
 #include "control/admin/json.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
+#include "sys/io/service.h"
 
 unsigned export_count_clients(struct export *x)
 {
@@ -13,6 +15,40 @@ unsigned export_count_clients(struct export *x)
 	FOR_FRONTENDS (f, x)
 		n += f->ops->count_clients(f->state);
 	return n;
+}
+
+bool export_has_clients(struct export *x)
+{
+	return x->accepts && x->phase == EXPORT_SERVING && export_count_clients(x);
+}
+
+bool export_has_connections(const struct export *x)
+{
+	return x->phase == EXPORT_SERVING && !x->is_stopping &&
+	       !list_is_empty(&x->vol.blk.channels);
+}
+
+bool export_needs_process(const struct export *x)
+{
+	for (unsigned i = 0; i < x->nfrontends; i++)
+		if (x->frontends[i].ops == &ublk_frontend)
+			return ublk_frontend.count_clients(x->frontends[i].state);
+	return false;
+}
+
+void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text)
+{
+	char status[VOLUME_WHY_MAX];
+
+	if (!text && !w->is_reported)
+		return;
+	waiting_report(w, well, text);
+	if (worker->cfg.is_for_many) {
+		loop_task_wake(&worker->report);
+		return;
+	}
+	snprintf(status, sizeof(status), "STATUS=%s", text ?: "");
+	service_tell(status);
 }
 
 void export_add_status(void *ctx, json_t *reply)

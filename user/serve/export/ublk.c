@@ -60,6 +60,13 @@ static bool drain_server(void *state)
 	return !u->server || ublk_server_drain(u->server);
 }
 
+static bool pause_server(void *state, bool is_paused)
+{
+	const struct ublk_server *s = ((struct ublk_front *)state)->server;
+
+	return !is_paused || !s || !s->attached || drain_server(state);
+}
+
 static unsigned count_clients(const void *state)
 {
 	const struct ublk_server *s = ((const struct ublk_front *)state)->server;
@@ -158,6 +165,7 @@ const struct frontend_ops ublk_frontend = {
 	.run = run_server,
 	.has_work = has_work,
 	.drain = drain_server,
+	.pause = pause_server,
 	.destroy = destroy_front,
 	.count_clients = count_clients,
 	.get_stats = get_stats,

@@ -66,7 +66,7 @@ static int open_server(void *state)
 			   .is_old_writer = is_old_writer,
 			   .inherit_writer = inherit_writer,
 			   .writer_version = &x->vol.epochs_served},
-		.path = v->path,
+		.path = v->args->only_adopts ? NULL : v->path,
 		.access = &v->clients.socket,
 		.task = v->args->task,
 		.warn = log_problem,
@@ -114,6 +114,29 @@ static bool drain_server(void *state)
 	struct vhost_front *v = state;
 
 	return !v->server || vhost_server_drain(v->server);
+}
+
+static bool pause_server(void *state, bool is_paused)
+{
+	struct vhost_front *v = state;
+
+	return !v->server || vhost_server_pause(v->server, is_paused);
+}
+
+static void park_clients(void *state, struct parcel *p, json_t *entries)
+{
+	struct vhost_front *v = state;
+
+	if (v->server)
+		vhost_server_park(v->server, p, entries);
+}
+
+static void adopt_client(void *state, struct parcel *p, const json_t *entry, bool is_known)
+{
+	struct vhost_front *v = state;
+
+	if (v->server)
+		vhost_server_adopt(v->server, p, entry, is_known);
 }
 
 static void destroy_front(void *state)
@@ -173,6 +196,10 @@ const struct frontend_ops vhost_frontend = {
 	.run = run_server,
 	.has_work = has_work,
 	.drain = drain_server,
+	.pause = pause_server,
+	.park = park_clients,
+	.adopt = adopt_client,
+	.protocol = "vhost-user",
 	.destroy = destroy_front,
 	.count_clients = count_clients,
 	.get_stats = get_stats,

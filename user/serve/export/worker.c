@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <malloc.h>
 #include <stdio.h>
-#include <sys/resource.h>
 
 #include "base/minmax.h"
 #include "base/time.h"
@@ -46,6 +45,8 @@ static void pass_signal_on(struct worker *w)
 		if (v->phase != PHASE_FAILED)
 			worker_volume_stop(v);
 	}
+	if (w->demand.stopping)
+		w->demand.stopping(w->demand.ctx);
 }
 
 static bool lingers(const struct worker *w)
@@ -93,12 +94,7 @@ static bool is_needed(const struct worker *w)
 
 static void raise_limits(void)
 {
-	struct rlimit files;
-
-	if (!getrlimit(RLIMIT_NOFILE, &files)) {
-		files.rlim_cur = files.rlim_max;
-		(void)setrlimit(RLIMIT_NOFILE, &files);
-	}
+	daemon_raise_file_limit();
 	/* By default glibc raises this after a free(), and then touches large, sparse tables. */
 	(void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
 }

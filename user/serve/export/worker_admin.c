@@ -51,6 +51,16 @@ static json_t *describe_result(int err, const char *why)
 	return err ? json_pack("{s:s, s:i}", "refused", why, "errno", -err) : json_object();
 }
 
+static int check_change(const struct worker *w, const char *volume, char why[WORKER_WHY_MAX])
+{
+	if (w->demand.ctx)
+		return text_why(why, WORKER_WHY_MAX, -EPERM,
+				"worker %s belongs to the export service, which opens and closes "
+				"volumes as their clients come and go",
+				w->name);
+	return worker_check_name(volume, why);
+}
+
 static json_t *handle_add(void *ctx, const json_t *req)
 {
 	const struct worker_request r = {
@@ -61,7 +71,7 @@ static json_t *handle_add(void *ctx, const json_t *req)
 		.read_only = json_is_true(json_object_get(req, "read_only")),
 	};
 	char why[WORKER_WHY_MAX];
-	int err = worker_check_name(r.name, why) ?: worker_add(ctx, &r, why);
+	int err = check_change(ctx, r.name, why) ?: worker_add(ctx, &r, why);
 
 	if (!err)
 		worker_find(ctx, r.name)->is_optional = true;
@@ -73,7 +83,7 @@ static json_t *handle_remove(void *ctx, const json_t *req)
 	const char *name = get_text(req, "volume");
 	char why[WORKER_WHY_MAX];
 
-	return describe_result(worker_check_name(name, why) ?: worker_remove(ctx, name, why), why);
+	return describe_result(check_change(ctx, name, why) ?: worker_remove(ctx, name, why), why);
 }
 
 static const struct admin_handler handlers[] = {

@@ -9,6 +9,23 @@
 #include "serve/export/worker.h"
 #include "sys/io/daemon.h"
 
+struct worker_volume;
+
+/* For on_demand.c; zero in other workers. */
+struct worker_demand {
+	void *ctx;
+	void (*ended)(void *ctx, struct worker_volume *v, int err); /* it takes all parcels */
+	void (*stopping)(void *ctx);
+};
+
+struct volume_demand {
+	struct list parcels;
+	uint64_t serial; /* of the last one */
+	uint64_t used_ns, recovers_until_ns;
+	uint64_t parts; /* of requests, at the last tick */
+	bool was_open, is_moving;
+};
+
 struct worker {
 	struct daemon daemon;
 	struct loop_tasks tasks;
@@ -25,6 +42,7 @@ struct worker {
 	bool is_ready, has_locked_memory;
 	bool is_exit_awaited;  /* by clients, which reconnect to the next process */
 	uint64_t linger_until; /* a command has yet to learn that a removal has failed */
+	struct worker_demand demand;
 	int result;
 };
 
@@ -42,6 +60,7 @@ struct worker_volume {
 	bool is_removed;  /* ... by a command, which waits for the result */
 	bool is_optional; /* a failure is only for the command that has added it */
 	struct export_args args;
+	struct volume_demand demand;
 
 	struct volume *watcher; /* PHASE_WAITING; NULL = it waits for retry_at */
 	uint64_t retry_at;

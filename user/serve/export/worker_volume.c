@@ -11,6 +11,7 @@
 #include "control/query/look_up.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
+#include "sys/io/service.h"
 #include "volume/notice.h"
 
 #define RETRY_NS NS_S
@@ -74,6 +75,11 @@ static void end_volume(struct worker_volume *v, int err)
 	struct worker *w = v->worker;
 	bool has_failed = err && err != -EIDRM && err != -EMEDIUMTYPE;
 
+	if (v->request.on_demand) { /* the next client opens it again */
+		w->demand.ended(w->demand.ctx, v, err);
+		w->result = err == -ETIMEDOUT && w->daemon.stopping ? err : w->result;
+		has_failed = false;
+	}
 	if (is_alone(v) || (has_failed && !v->is_optional))
 		w->result = err;
 	if (has_failed && v->is_removed)
@@ -174,6 +180,13 @@ static struct volume_config make_config(struct worker_volume *v)
 	return cfg;
 }
 
+static bool is_plain_standby(const struct worker_volume *v)
+{
+	const struct conf_export *c = &v->look_up->conf.export;
+
+	return v->request.stands_by && !v->request.read_only && !*c->tcp && !*c->unix_socket;
+}
+
 static void begin_wait(struct worker_volume *v)
 {
 	struct look_up *l = v->look_up;
@@ -186,6 +199,8 @@ static void begin_wait(struct worker_volume *v)
 			     l->err == -EBUSY ? "host" : "process", cfg.volume);
 	if (strcmp(v->why, l->cl.why))
 		report_wait(v, is_owned || l->err == -EMEDIUMTYPE, l->cl.why);
+	if (l->is_in_service && is_alone(v) && is_plain_standby(v))
+		service_tell("READY=1"); /* the service does its job meanwhile */
 	if (is_owned && l->err == -EBUSY)
 		v->watcher = volume_begin_watch(&w->daemon.loop, &cfg, TAKE_OVER_SILENCE_MS);
 	if (!v->watcher)
@@ -233,12 +248,17 @@ static void plan_export(struct worker_volume *v)
 		.volume = make_config(v),
 		.export_name = r->export_name ?: r->name,
 		.awaits_promotion = r->waits && !is_alone(v),
+		.parcels = r->on_demand ? &v->demand.parcels : NULL,
 		.ctx = r->ctx,
 		.before_opening = r->hooks ? r->hooks->before_opening : NULL,
 	};
 	cfg->stands_by = l->stands_by;
 	cfg->free_epoch = GUARD(WAITING_YIELDS, yields ? l->opening.epoch : 0);
 	cfg->read_only |= r->read_only;
+	if (r->on_demand) {
+		volume_config_offer(cfg);
+		cfg->free_epoch = l->opening.epoch;
+	}
 	if (r->waits && !r->stands_by)
 		cfg->silence_ms = TAKE_OVER_SILENCE_MS;
 	if (r->declares_lost) /* holds once: a standby looks the volume up again */
@@ -278,6 +298,7 @@ static void finish_export(struct worker_volume *v)
 	int err = v->export->err;
 
 	v->is_optional &= !v->export->accepts;
+	v->demand.was_open = v->export->accepts;
 	if (err)
 		snprintf(v->why, sizeof(v->why), "%s", v->export->why);
 	free(v->export);
@@ -330,7 +351,9 @@ void worker_volume_stop(struct worker_volume *v)
 {
 	XBD_ASSERT(v->phase != PHASE_FAILED);
 	v->is_stopping = true;
-	if (v->export)
+	if (v->export && v->request.on_demand && export_has_connections(v->export))
+		export_begin_parking(v->export, EXPORT_STOP_MS, false);
+	else if (v->export)
 		export_stop(v->export);
 	loop_task_wake(&v->task);
 }
@@ -362,13 +385,20 @@ static void name_socket(char path[CONF_PATH_MAX], const char *label, const char 
 static bool make_look_up(struct worker_volume *v)
 {
 	struct look_up *l = look_up_new(&v->worker->hub, &v->task, v->name);
+	char owner[XBD_NAME_MAX + 1] = "";
 
 	v->look_up = l;
 	if (!l)
 		return false;
-	name_socket(l->conf.export.unix_socket, v->label, "nbd");
+	if (v->request.on_demand && strchr(v->name, '@')) { /* it has its volume's NBD socket */
+		snprintf(owner, sizeof(owner), "%.*s", (int)strcspn(v->name, "@"), v->name);
+		l->conf.export.vhost_user[0] = 0;
+	}
+	name_socket(l->conf.export.unix_socket, *owner ? owner : v->label, "nbd");
 	name_socket(l->conf.export.vhost_user, v->label, "vhost");
 	l->waits = v->request.waits;
+	l->on_demand = v->request.on_demand;
+	l->prefers_copy = v->request.was_open;
 	l->stands_by = v->request.stands_by;
 	l->declares_lost = v->request.declares_lost;
 	/* The unit of a deleted volume must not block the boot: it fails and retries. */
@@ -389,6 +419,7 @@ bool worker_volume_add(struct worker *w, const struct worker_request *r,
 	view_plan_label(r->name, v->label);
 	v->log.name = v->label;
 	v->waiting = (struct waiting){w->cfg.conf->run_dir, v->label};
+	list_init(&v->demand.parcels);
 	loop_task_init(&v->task, &w->tasks, run_volume);
 	if (!given && !make_look_up(v)) {
 		free(v);

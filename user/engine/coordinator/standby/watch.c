@@ -400,14 +400,20 @@ void co_stand_by(struct co *co, uint64_t now_ns, const struct co_standby_config 
 	co->standby = (struct co_standby){.cfg = *cfg, .on = true, .released_at = now_ns};
 }
 
+void co_standby_take_if_free(struct co *co, uint32_t last_epoch)
+{
+	XBD_ASSERT(co_watches(co) && !co->standby.highest);
+	co->standby.highest = last_epoch;
+	take_volume(co);
+}
+
 void co_open_if_free(struct co *co, uint64_t now_ns, uint32_t last_epoch)
 {
 	struct co_standby_config cfg = co->standby.cfg;
 
 	cfg.only_watches = true;
 	co_stand_by(co, now_ns, &cfg);
-	co->standby.highest = last_epoch;
-	take_volume(co);
+	co_standby_take_if_free(co, last_epoch);
 }
 
 void co_standby_configure(struct co *co, const struct co_standby_config *cfg)

@@ -228,6 +228,8 @@ enum nbd_step nbd_step_command(struct nbd_conn *c)
 		return NBD_STALL;
 	if (!parse_contexts(c, &h))
 		return NBD_MORE;
+	if (c->env->is_paused)
+		return NBD_STALL;
 	if (!c->begun && c->env->may_begin && !c->env->may_begin(c->env, c))
 		return NBD_STALL;
 	cmd = nbd_command_new(c);

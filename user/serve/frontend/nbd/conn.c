@@ -58,6 +58,16 @@ void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *
 	nbd_greet(c);
 }
 
+void nbd_conn_resume(struct nbd_conn *c, enum nbd_state state)
+{
+	XBD_ASSERT(c->state == NBD_GREET && !c->output.sent);
+	c->output = (struct nbd_output){0};
+	c->text_piece.body_len = 0;
+	c->state = (uint8_t)state;
+	if (state == NBD_COMMAND)
+		nbd_finish_handshake(c);
+}
+
 static enum nbd_step run_step(struct nbd_conn *c)
 {
 	switch ((enum nbd_state)c->state) {

@@ -58,6 +58,7 @@ struct nbd_env {
 	struct blk_stats *stats;
 	struct nbd_counters *count;
 	void *owner;
+	bool is_paused;	  /* no further command begins */
 	unsigned clients; /* connections whose channel is open and no longer pending */
 	/* The connection has something to send, or nbd_conn_run can get on. May come at any time.
 	 */
@@ -182,6 +183,16 @@ struct nbd_conn {
 /* A connection was made: the greeting is ready to be sent. It opens `channel`. The driver
  * may then set c->tls. */
 void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *channel);
+
+/* Directly after that, for a client that another server has greeted and brought to this state. */
+void nbd_conn_resume(struct nbd_conn *c, enum nbd_state state);
+
+/* It is in the middle of no option or command, apart from those that it has issued. */
+static inline bool nbd_conn_is_at_boundary(const struct nbd_conn *c)
+{
+	return c->state == NBD_GREET || c->state == NBD_COMMAND ||
+	       (c->state == NBD_OPTION && !c->next_listed);
+}
 
 /*
  * Where the next bytes go: 1 or 2 buffers (a large WRITE goes straight to its request's buffer).

@@ -90,6 +90,7 @@ void nbd_option_reply(struct nbd_conn *c, uint32_t opt, uint32_t type, const voi
 		      uint32_t len);
 void nbd_option_reply_invalid(struct nbd_conn *c, uint32_t opt);
 void nbd_option_reply_unknown(struct nbd_conn *c, uint32_t opt);
+void nbd_finish_handshake(struct nbd_conn *c);
 /* Room for `len` bytes at the end of the text that is to be sent. */
 uint8_t *nbd_text_append(struct nbd_conn *c, uint32_t len);
 /* Does a client that asks for this name mean our export? The empty name does. */

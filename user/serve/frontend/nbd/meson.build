@@ -10,6 +10,6 @@ nbd_proto = declare_dependency(link_with: lib_nbd_proto, include_directories: in
 nbd_deps = [nbd_proto, io, dep_crypto, dep_ssl]
 lib_nbd = static_library('xbd_nbd', 'psk.c', 'tls_file.c', 'revocation.c', 'certificates.c', 'credentials.c',
     'tls.c', 'socket.c', 'identity.c', 'schedule.c', 'refusal.c', 'renewal.c', 'tls_session.c', 'peer.c', 'writer.c', 'session.c',
-    'listener.c', 'supervise.c', 'server.c', 'client.c',
+    'listener.c', 'supervise.c', 'server.c', 'parking.c', 'greeter.c', 'client.c',
     include_directories: inc, dependencies: nbd_deps)
 nbd = declare_dependency(link_with: lib_nbd, include_directories: inc, dependencies: nbd_deps)

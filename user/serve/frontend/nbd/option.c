@@ -53,7 +53,7 @@ bool nbd_is_export_name(const struct nbd_conn *c, const uint8_t *name, uint32_t 
 	return len == 0 || (len == strlen(c->env->name) && !memcmp(name, c->env->name, len));
 }
 
-static void finish_handshake(struct nbd_conn *c)
+void nbd_finish_handshake(struct nbd_conn *c)
 {
 	c->state = NBD_COMMAND;
 	blk_channel_admit(c->channel);
@@ -94,7 +94,7 @@ void nbd_option_export_name(struct nbd_conn *c, uint32_t opt, const uint8_t *dat
 	p = nbd_put64(p, blk_channel_resize(c->channel));
 	p = nbd_put16(p, transmission_flags(c));
 	memset(p, 0, zeroes);
-	finish_handshake(c);
+	nbd_finish_handshake(c);
 }
 
 void nbd_option_abort(struct nbd_conn *c, uint32_t opt, const uint8_t *data, uint32_t len)
@@ -191,7 +191,7 @@ void nbd_option_info(struct nbd_conn *c, uint32_t opt, const uint8_t *data, uint
 	reply_wanted_info(c, opt, wanted);
 	nbd_option_reply(c, opt, NBD_REP_ACK, NULL, 0);
 	if (opt == NBD_OPT_GO)
-		finish_handshake(c);
+		nbd_finish_handshake(c);
 }
 
 /* STRUCTURED_REPLY and EXTENDED_HEADERS. The second includes the first, and cannot be undone. */

@@ -103,6 +103,8 @@ static int open_sockets(struct nbd_server *s, const struct nbd_server_config *cf
 		s->listeners[i].fd = -1;
 		s->listeners[i].tls = cfg->credentials ? NBD_TLS_OFFERED : NBD_TLS_NONE;
 	}
+	if (cfg->only_adopts)
+		return 0;
 	if (cfg->tcp_tls)
 		s->listeners[1].tls = NBD_TLS_REQUIRED;
 	if (cfg->unix_path)

@@ -19,6 +19,7 @@
  *     reply        turns completions into replies
  *     output       the bytes for the client
  *     inflight     the commands in progress; close: how a connection ends
+ *   parking      connections pass to another process; greeter: begins them without a volume
  *   peer         whether the client is still there
  *   writer       old writers that reconnect; identity: how a client is recognized
  *   schedule, supervise, refusal    which session runs next, timeouts, log messages
@@ -85,6 +86,7 @@ struct nbd_server_config {
 	unsigned handshake_ms; /* a client that takes longer is closed; 0 = 10000 */
 	struct nbd_callbacks callbacks;
 	struct loop_task *task; /* NULL = the owner runs in every iteration */
+	bool only_adopts;	/* it has no socket of its own: see parking.h */
 	bool accepts_later;	/* clients that connect wait for nbd_server_accept */
 };
 

@@ -34,6 +34,7 @@ struct nbd_session {
 	bool running, stopping;
 	bool tcp;
 	bool must_trim;	    /* as soon as the kernel has no receive buffer */
+	bool is_parked;	    /* another process continues the connection */
 	bool is_evicted;    /* a new connection waits for its slot */
 	bool listens;	    /* its client took replies after it had ended its side */
 	bool refused;	    /* the log was told why it gets no further */
@@ -151,7 +152,8 @@ void nbd_writer_close(struct nbd_session *ss);
 
 /* session.c */
 /* A connection from `peer` was accepted, and a slot is free. */
-void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer);
+struct nbd_session *nbd_session_open(struct nbd_listener *li, int fd,
+				     const struct sockaddr_storage *peer);
 /* Parse on, start what I/O can be started, or bring the connection to its end. */
 void nbd_session_run(struct nbd_session *ss);
 /* See struct nbd_env. */

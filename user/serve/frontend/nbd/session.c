@@ -216,7 +216,7 @@ static void close_session(struct nbd_session *ss)
 {
 	struct nbd_server *s = ss->server;
 
-	if (!ss->stopping) {
+	if (!ss->stopping && !ss->is_parked) {
 		nbd_tls_session_end(ss);
 		/* Makes the I/O that is under way complete; what was sent is still delivered. */
 		(void)shutdown(ss->fd, ss->lingers ? SHUT_WR : SHUT_RDWR);
@@ -228,7 +228,8 @@ static void close_session(struct nbd_session *ss)
 		return;
 	if (!nbd_conn_clear(&ss->conn))
 		return;
-	nbd_writer_close(ss);
+	if (!ss->is_parked)
+		nbd_writer_close(ss);
 	nbd_tls_free(&ss->tls);
 	trim_memory(ss);
 	close(ss->fd);
@@ -274,7 +275,10 @@ void nbd_session_run(struct nbd_session *ss)
 		if (ss->must_trim && !ss->receiving)
 			trim_memory(ss);
 		start_send(ss);
-		start_recv(ss);
+		if (ss->server->env.is_paused && nbd_conn_is_at_boundary(&ss->conn))
+			nbd_session_trim(&ss->server->env, &ss->conn); /* cancels the receive */
+		else
+			start_recv(ss);
 	}
 	if (ss->fd >= 0 && (ss->lingers || ss->conn.state == NBD_CLOSING))
 		nbd_server_check_later(ss->server);
@@ -312,7 +316,8 @@ static void enlarge_send_buffer(int fd)
 		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 }
 
-void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer)
+struct nbd_session *nbd_session_open(struct nbd_listener *li, int fd,
+				     const struct sockaddr_storage *peer)
 {
 	struct nbd_server *s = li->server;
 	struct nbd_session *ss = s->free ?: &s->sessions[s->nsessions++];
@@ -323,6 +328,7 @@ void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 	ss->server = s;
 	ss->fd = fd;
 	ss->stopping = ss->listens = ss->refused = ss->lingers = ss->is_evicted = false;
+	ss->is_parked = false;
 	ss->ticket = (struct nbd_ticket){0};
 	ss->peer = *peer;
 	ss->opened_ns = loop_now(s->loop);
@@ -342,4 +348,5 @@ void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 		nbd_session_set_remote(ss);
 	nbd_writer_open(ss);
 	nbd_session_schedule(ss);
+	return ss;
 }

@@ -196,6 +196,12 @@ bool vhost_device_drain(struct vhost_device *d)
 	return list_is_empty(&d->active) || blk_is_holding(d->export->blk);
 }
 
+void vhost_device_resume(struct vhost_device *d)
+{
+	d->stopping = false;
+	d->has_work = true;
+}
+
 const char *vhost_device_problem(const struct vhost_device *d)
 {
 	if (d->closing || d->error)

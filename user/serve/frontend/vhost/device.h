@@ -15,6 +15,7 @@
  *   message    one function per message
  *   device     the loop iteration, resizing, old writers
  *   mapping    shared memory, and faults in it
+ *   parking    the state that another process continues with
  *   server     the socket and its connections
  */
 #ifndef XBD_VHOST_DEVICE_H
@@ -40,6 +41,7 @@ struct vhost_mapping {
 	uint8_t *data; /* NULL = none */
 	uint64_t size, offset;
 	uint64_t mapped; /* for struct vhost_io */
+	int fd;		 /* likewise: a duplicate, with which another process can map it */
 };
 
 struct vhost_io {
@@ -179,6 +181,7 @@ bool vhost_device_has_work(const struct vhost_device *d);
 uint64_t vhost_device_deadline(const struct vhost_device *d);
 /* Takes no more requests. True: none is in flight, and the guest knows. */
 bool vhost_device_drain(struct vhost_device *d);
+void vhost_device_resume(struct vhost_device *d);
 /* Why the guest gets no I/O done; NULL = it does. */
 const char *vhost_device_problem(const struct vhost_device *d);
 /* The connection has ended. False: requests are in flight; call it again. `force`: the volume is

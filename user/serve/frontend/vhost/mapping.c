@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "serve/frontend/vhost/mapping.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/minmax.h"
 #include "sys/io/pages.h"
@@ -38,9 +40,14 @@ bool vhost_mapping_open(int fd, struct vhost_mapping *m)
 		return false;
 	m->mapped = (end + (uint64_t)st.st_blksize - 1) / (uint64_t)st.st_blksize *
 		    (uint64_t)st.st_blksize;
-	base = mmap(NULL, m->mapped, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, fd, 0);
-	if (base == MAP_FAILED)
+	m->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	if (m->fd < 0)
 		return false;
+	base = mmap(NULL, m->mapped, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, fd, 0);
+	if (base == MAP_FAILED) {
+		close(m->fd);
+		return false;
+	}
 	(void)munlock(base, m->mapped); /* the process may lock all that it maps */
 	(void)madvise(base, m->mapped, MADV_DONTDUMP);
 	m->data = base + m->offset;
@@ -94,6 +101,7 @@ void vhost_mapping_close(const struct vhost_mapping *m)
 {
 	struct range *r = m->mapped > STEP_BYTES ? malloc(sizeof(*r)) : NULL;
 
+	close(m->fd);
 	if (r)
 		*r = (struct range){.base = m->data - m->offset, .bytes = m->mapped};
 	if (r && queue_range(r))

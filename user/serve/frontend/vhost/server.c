@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "serve/frontend/vhost/mapping.h"
+#include "serve/frontend/vhost/parking.h"
 #include "sys/io/loop_request.h"
 #include "sys/io/pages.h"
 
@@ -37,8 +38,8 @@ struct vhost_server {
 	struct unix_file file;
 	struct loop_request *poll;
 	struct loop_timer timer;
-	int fd;
-	bool acceptable;
+	int fd; /* -1 = none */
+	bool acceptable, is_paused;
 	struct client client[VHOST_CLIENTS_MAX];
 };
 
@@ -189,14 +190,18 @@ static void close_client(struct client *c, bool force)
 	c->server = NULL;
 }
 
+static bool may_receive(const struct client *c)
+{
+	return c->readable && !c->device.has_message && (c->received || !c->server->is_paused);
+}
+
 static void run_client(struct client *c)
 {
 	struct vhost_device *d = &c->device;
 
 	vhost_device_run(d);
-	for (unsigned n = 0; n < MESSAGES_PER_RUN && c->readable && !c->faults.has_faulted &&
-			     !d->has_message && !d->error;
-	     n++)
+	for (unsigned n = 0;
+	     n < MESSAGES_PER_RUN && may_receive(c) && !c->faults.has_faulted && !d->error; n++)
 		c->readable = receive_bytes(c);
 	if (!d->error && d->has_message && c->readable && !is_connected(d))
 		d->error = "";
@@ -254,7 +259,8 @@ static struct client *find_slot(struct vhost_server *s)
 	return NULL;
 }
 
-static void open_client(struct vhost_server *s, int fd)
+/* NULL = it was closed. */
+static struct client *open_client(struct vhost_server *s, int fd)
 {
 	struct client *c = find_slot(s);
 
@@ -264,10 +270,11 @@ static void open_client(struct vhost_server *s, int fd)
 		c->received = 0;
 		vhost_device_open(&c->device, &s->cfg.export, &system_io);
 		vhost_fault_watch_start(&c->faults, &c->device);
-		return;
+		return c;
 	}
 	s->cfg.warn("refused a connection: the socket takes 4 clients, and has them");
 	close(fd);
+	return NULL;
 }
 
 void vhost_server_run(struct vhost_server *s)
@@ -281,7 +288,7 @@ void vhost_server_run(struct vhost_server *s)
 
 		s->acceptable = fd >= 0;
 		if (fd >= 0)
-			open_client(s, fd);
+			(void)open_client(s, fd);
 	}
 }
 
@@ -290,8 +297,7 @@ bool vhost_server_has_work(const struct vhost_server *s)
 	bool work = s->acceptable;
 
 	FOR_CLIENTS (c, s)
-		work |= vhost_device_has_work(&c->device) ||
-			(c->readable && !c->device.has_message);
+		work |= vhost_device_has_work(&c->device) || may_receive(c);
 	return work;
 }
 
@@ -303,12 +309,13 @@ int vhost_server_open(struct vhost_server **out, struct loop *l,
 
 	if (!s)
 		return text_why(why, UNIX_WHY, -ENOMEM, "out of memory");
-	fd = unix_try_listen(cfg->path, cfg->access, &s->file, why);
-	if (fd < 0) {
+	fd = cfg->path ? unix_try_listen(cfg->path, cfg->access, &s->file, why) : -1;
+	if (cfg->path && fd < 0) {
 		pages_free(s, sizeof(*s));
 		return fd;
 	}
-	(void)fcntl(fd, F_SETFL, O_NONBLOCK);
+	if (fd >= 0)
+		(void)fcntl(fd, F_SETFL, O_NONBLOCK);
 	s->cfg = *cfg;
 	s->loop = l;
 	s->timer.fn = handle_timer;
@@ -319,6 +326,8 @@ int vhost_server_open(struct vhost_server **out, struct loop *l,
 
 void vhost_server_accept(struct vhost_server *s)
 {
+	if (s->fd < 0)
+		return;
 	s->poll = loop_request_poll(s->loop, s->fd, POLL_ENDS, handle_acceptable, s);
 	if (!s->poll)
 		s->cfg.warn("cannot accept connections: out of memory");
@@ -335,6 +344,53 @@ bool vhost_server_drain(struct vhost_server *s)
 	return drained;
 }
 
+static bool can_be_parked(const struct client *c)
+{
+	const struct vhost_device *d = &c->device;
+
+	return list_is_empty(&d->active) && !d->has_message && !c->received && !d->error &&
+	       !d->closing && !c->faults.has_faulted;
+}
+
+bool vhost_server_pause(struct vhost_server *s, bool is_paused)
+{
+	bool is_quiet = true;
+
+	s->is_paused = is_paused;
+	FOR_CLIENTS (c, s) {
+		if (is_paused)
+			(void)vhost_device_drain(&c->device);
+		else
+			vhost_device_resume(&c->device);
+		is_quiet &= can_be_parked(c);
+	}
+	return is_quiet;
+}
+
+void vhost_server_park(struct vhost_server *s, struct parcel *p, json_t *entries)
+{
+	FOR_CLIENTS (c, s) {
+		if (!can_be_parked(c))
+			continue;
+		json_array_append_new(entries,
+				      json_pack("{s:s, s:o, s:o}", "protocol", "vhost-user",
+						"socket", parcel_add_fd(p, c->fd), "device",
+						vhost_device_save(&c->device, p)));
+		close_client(c, false);
+	}
+}
+
+void vhost_server_adopt(struct vhost_server *s, struct parcel *p, const json_t *entry,
+			bool is_known)
+{
+	const json_t *state = json_object_get(entry, "device");
+	int fd = parcel_take_fd(p, entry, "socket");
+	struct client *c = fd < 0 ? NULL : open_client(s, fd);
+
+	if (c && state)
+		vhost_device_restore(&c->device, p, state, is_known);
+}
+
 void vhost_server_close(struct vhost_server *s)
 {
 	if (!s)
@@ -342,7 +398,8 @@ void vhost_server_close(struct vhost_server *s)
 	(void)vhost_server_drain(s);
 	loop_timer_cancel(s->loop, &s->timer);
 	unix_remove_file(&s->file);
-	close(s->fd);
+	if (s->fd >= 0)
+		close(s->fd);
 	FOR_CLIENTS (c, s)
 		close_client(c, true);
 	pages_free(s, sizeof(*s));

@@ -6,6 +6,7 @@
 
 #include "serve/frontend/vhost/device.h"
 #include "sys/io/loop_task.h"
+#include "sys/io/parcel.h"
 #include "sys/io/unix.h"
 
 #define VHOST_CLIENTS_MAX 4u /* a migration within a host needs two */
@@ -14,7 +15,7 @@ struct vhost_server;
 
 struct vhost_server_config {
 	struct vhost_export export;
-	const char *path;
+	const char *path; /* NULL = it only adopts connections */
 	const struct unix_access *access;
 	struct loop_task *task; /* NULL = the owner runs in every iteration */
 	void (*warn)(const char *text);
@@ -30,6 +31,12 @@ bool vhost_server_has_work(const struct vhost_server *s);
 bool vhost_server_drain(struct vhost_server *s);
 /* The volume must be stopped. NULL is allowed. */
 void vhost_server_close(struct vhost_server *s);
+
+/* As in nbd/parking.h. An entry with only a socket is a new client. */
+bool vhost_server_pause(struct vhost_server *s, bool is_paused);
+void vhost_server_park(struct vhost_server *s, struct parcel *p, json_t *entries);
+void vhost_server_adopt(struct vhost_server *s, struct parcel *p, const json_t *entry,
+			bool is_known);
 
 unsigned vhost_server_clients(const struct vhost_server *s);
 /* Of any device, as vhost_device_problem. */

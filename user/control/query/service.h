@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The export service of this host, by its control socket: see proto/service.md. A service that does
+ * not run, or that this user may not ask, offers nothing.
+ */
+#ifndef XBD_CONTROL_QUERY_SERVICE_H
+#define XBD_CONTROL_QUERY_SERVICE_H
+
+#include <string.h>
+
+#include "control/cluster.h"
+
+#define SERVICE_KIND	      "service" /* of its control socket, and its name */
+#define SERVICE_NAME	      "volumes"
+#define SERVICE_UNIT	      "xbd-volumes.service"
+#define SERVICE_WORKER_PREFIX "service-"
+
+/* Waits briefly until the service knows of a new volume. Does this host offer it? */
+bool service_offers(struct cluster *cl, const char *volume);
+/* The same, and it then opens the volume or snapshot for some seconds, as if for a client. */
+bool service_open(struct cluster *cl, const char *volume);
+/* Makes it give up the sockets. -XBD_EINUSE, with cl->why: the volume has clients there. */
+int service_yield(struct cluster *cl, const char *volume);
+
+static inline bool service_owns_worker(const char *worker)
+{
+	return !strncmp(worker, SERVICE_WORKER_PREFIX, strlen(SERVICE_WORKER_PREFIX));
+}
+
+#endif

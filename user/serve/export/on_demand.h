@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* A worker of the export service: it has a volume while that has clients. See proto/service.md. */
+#ifndef XBD_EXPORT_ON_DEMAND_H
+#define XBD_EXPORT_ON_DEMAND_H
+
+#include "sys/config/config.h"
+
+#define ON_DEMAND_OPTION "--service-worker" /* of xbd, followed by the worker's name */
+#define ON_DEMAND_FORMAT 1		    /* of the parcels that can reach another release */
+
+/*
+ * Standard input is its channel from the supervisor, which first sends a struct xbd_conf. Standard
+ * output is the mailbox. Returns as worker_run().
+ */
+int on_demand_run(const char *name);
+
+#endif

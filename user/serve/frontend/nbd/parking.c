@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Later releases must be able to adopt the entries: see proto/service.md. */
+#include "serve/frontend/nbd/parking.h"
+
+#include <openssl/crypto.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "serve/frontend/channel_state.h"
+#include "serve/frontend/nbd/server_private.h"
+
+static const char *const awaited[] = {
+	[NBD_GREET] = "flags", [NBD_OPTION] = "option", [NBD_COMMAND] = "command"};
+
+static bool can_be_parked(const struct nbd_session *ss)
+{
+	const struct nbd_conn *c = &ss->conn;
+
+	return nbd_conn_is_at_boundary(c) && !c->active && !nbd_conn_has_output(c) &&
+	       !c->output.is_ahead && !ss->receiving && !ss->sending && !ss->tls.ssl && !ss->tcp;
+}
+
+bool nbd_server_pause(struct nbd_server *s, bool is_paused)
+{
+	bool is_change = s->env.is_paused != is_paused, is_quiet = true;
+
+	s->env.is_paused = is_paused;
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++) {
+		if (ss->fd < 0)
+			continue;
+		is_quiet &= can_be_parked(ss);
+		if (is_change)
+			nbd_session_schedule(ss);
+	}
+	return is_quiet;
+}
+
+static const char *name_context(const struct nbd_conn *c, uint64_t older)
+{
+	return older ? blk_older_name(c->env->blk, (uint32_t)older) ?: "" : "base:allocation";
+}
+
+static json_t *save_contexts(const struct nbd_conn *c)
+{
+	json_t *list = json_array();
+
+	for (unsigned i = 0; i < c->ncontexts; i++)
+		json_array_append_new(list, json_pack("{s:i, s:s}", "number", c->context[i], "name",
+						      name_context(c, c->context[i])));
+	return list;
+}
+
+/* The client knows them by their numbers, which the deletion of a snapshot can change. */
+static bool restore_contexts(struct nbd_conn *c, const json_t *list)
+{
+	FOR_ITEMS (context, list) {
+		uint64_t older = parcel_number(context, "number");
+
+		if (c->ncontexts == NBD_CONTEXTS_MAX || older > UINT16_MAX ||
+		    strcmp(name_context(c, older), get_text(context, "name")))
+			return false;
+		c->context[c->ncontexts++] = (uint16_t)older;
+	}
+	return true;
+}
+
+static json_t *save_input(const struct nbd_conn *c)
+{
+	char *hex = OPENSSL_buf2hexstr(c->in + c->in_head, (long)(c->in_tail - c->in_head));
+	json_t *text = json_string(hex);
+
+	OPENSSL_free(hex);
+	return text;
+}
+
+static json_t *save_session(const struct nbd_session *ss, struct parcel *p)
+{
+	const struct nbd_conn *c = &ss->conn;
+
+	return json_pack("{s:s, s:o, s:s, s:b, s:b, s:b, s:b, s:o, s:o, s:b, s:b, s:i, s:o}",
+			 "protocol", "nbd", "socket", parcel_add_fd(p, ss->fd), "awaits",
+			 awaited[c->state], "fixed", c->fixed, "no_zeroes", c->no_zeroes,
+			 "structured", c->structured, "extended", c->extended, "contexts",
+			 save_contexts(c), "input", save_input(c), "begun", c->begun, "failed",
+			 c->has_failed, "use", ss->use, "channel",
+			 channel_state_save(&ss->channel));
+}
+
+void nbd_server_park(struct nbd_server *s, struct parcel *p, json_t *entries)
+{
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++)
+		if (ss->fd >= 0 && can_be_parked(ss))
+			ss->is_parked = !json_array_append_new(entries, save_session(ss, p));
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++)
+		if (ss->fd >= 0 && ss->is_parked)
+			nbd_session_kill(ss);
+}
+
+static bool restore_conn(struct nbd_conn *c, const json_t *entry)
+{
+	const char *input = get_text(entry, "input");
+	unsigned state = NBD_GREET;
+
+	while (state <= NBD_COMMAND && strcmp(awaited[state] ?: "-", get_text(entry, "awaits")))
+		state++;
+	if (state > NBD_COMMAND)
+		return false;
+	nbd_conn_resume(c, state);
+	c->fixed = parcel_flag(entry, "fixed");
+	c->no_zeroes = parcel_flag(entry, "no_zeroes");
+	c->structured = parcel_flag(entry, "structured");
+	c->extended = parcel_flag(entry, "extended");
+	c->begun = parcel_flag(entry, "begun");
+	c->has_failed = parcel_flag(entry, "failed");
+	return restore_contexts(c, json_object_get(entry, "contexts")) &&
+	       (!*input || OPENSSL_hexstr2buf_ex(c->in, sizeof(c->in), &c->in_tail, input, ':'));
+}
+
+void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entry, bool is_known)
+{
+	const struct sockaddr_storage peer = {.ss_family = AF_UNIX};
+	int fd = parcel_take_fd(p, entry, "socket");
+	struct nbd_session *ss;
+
+	if (fd < 0)
+		return;
+	if (s->draining || s->open >= s->conns_max) {
+		s->count.refused++;
+		nbd_log_refusal(s, &peer, "all connections are in use");
+		close(fd);
+		return;
+	}
+	ss = nbd_session_open(&s->listeners[0], fd, &peer);
+	s->count.connections++;
+	nbd_server_check_later(s);
+	ss->use = (enum nbd_use)min_u64(parcel_number(entry, "use"), NBD_USE_INTERRUPTED);
+	if (!restore_conn(&ss->conn, entry)) {
+		nbd_session_log_refusal(ss, "what it has negotiated is no longer offered");
+		nbd_session_kill(ss);
+	}
+	channel_state_restore(&ss->channel, json_object_get(entry, "channel"), is_known);
+}

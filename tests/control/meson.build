@@ -28,7 +28,7 @@ control_sim = executable('sim', control_sim_src, '../sim/ablate.c',
     link_whole: static_library('small_store', store_src, include_directories: inc,
         c_args: ['-include', meson.project_source_root() / 'tests/unit/engine/store/small.h']),
     link_args: '@' + replaced.full_path(), link_depends: replaced,
-    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, node, export, library_static, ops, setup, trace, dep_bpf,
+    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, node, export, service, library_static, ops, setup, trace, dep_bpf,
         guard_switch])
 
 test('control plane simulator', by_length, args: [control_sim, '--seeds', '100|3000', '--jobs', '2'],

@@ -132,6 +132,8 @@ void found_cluster(uint64_t seed, unsigned n)
 						       "storage", "can_vote", true));
 	}
 	storage_add_volumes(roster);
+	if (seed % 3 == 2)
+		SET_FIELDS(roster, "{s:b}", "service", true);
 	e = etcd_found(world.host, "seat-0", HOST_URL(json_array_get(hosts, 0), PORT_PEER));
 	SET_FIELDS(json_array_get(hosts, 0), "{s:s, s:s, s:b}", "seat", "seat-0", "etcd", "1",
 		   "voter", true);

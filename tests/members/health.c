@@ -34,7 +34,8 @@ static json_t *make_report(const struct sim_host *h)
 	FOR_VOLUMES (v)
 		if (h->standbys_running & VOLUME_BIT(v))
 			volume_tag(v->name, tags + strlen(tags));
-	return json_pack("{s:s}", "standbys", tags);
+	return json_pack("{s:s, s:o*}", "standbys", tags, "service",
+			 h->has_service ? json_true() : NULL);
 }
 
 static void take_survey(struct survey *s, json_t *roster)
@@ -114,7 +115,8 @@ static bool has_majority(const struct meta_volume *v)
 static bool has_standby(const struct meta_volume *v)
 {
 	FOR_MACHINES (h)
-		if (h->is_up && h->standbys_running & h->standbys_named & VOLUME_BIT(v))
+		if (h->is_up && h->standbys_named & VOLUME_BIT(v) &&
+		    (h->has_service || h->standbys_running & VOLUME_BIT(v)))
 			return true;
 	return false;
 }

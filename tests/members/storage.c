@@ -3,6 +3,7 @@
 #include "control/commit/commit.h"
 #include "control/query/daemons.h"
 #include "ops/members/chores.h"
+#include "control/query/service.h"
 #include "ops/members/standbys.h"
 #include "ops/node/node.h"
 #include "sys/config/paths.h"
@@ -142,10 +143,14 @@ const char *storage_find_fault(const json_t *roster)
 	}
 	FOR_MACHINES (h) {
 		const json_t *host = roster_find(roster, "key", h->key);
+		const bool has_service =
+			get_flag(roster, "service") && strcmp(get_text(host, "role"), "witness");
 
 		if (json_object_get(host, "moves") || json_object_get(host, "former_name"))
 			return "a move or a rename does not end";
-		if (has_all_names && h->standbys_enabled != h->standbys_named)
+		if (has_service && !h->has_service)
+			return "a host lacks the export service";
+		if (has_all_names && h->standbys_enabled != (has_service ? 0 : h->standbys_named))
 			return "a host has the wrong standbys";
 	}
 	return NULL;
@@ -173,11 +178,25 @@ static void run_standby_unit(struct sim_host *h, const char *verb, unsigned bit)
 		violation("an agent runs \"systemctl %s\" on a standby", verb);
 }
 
+static int run_service_unit(struct sim_host *h, const char *verb)
+{
+	if (!strcmp(verb, "is-enabled"))
+		return !h->has_service;
+	trace("systemctl %s " SERVICE_UNIT, verb);
+	if (!strcmp(verb, "enable") || !strcmp(verb, "disable"))
+		h->has_service = !strcmp(verb, "enable");
+	else if (strcmp(verb, "start"))
+		violation("an agent runs \"systemctl %s\" on the export service", verb);
+	return 0;
+}
+
 /* Only the units of nodes are enabled from the start. */
 int storage_run_unit(const char *verb, const char *unit)
 {
 	char name[XBD_NAME_MAX + 1];
 
+	if (!strcmp(unit, SERVICE_UNIT))
+		return run_service_unit(world.current, verb);
 	if (!strcmp(verb, "is-enabled"))
 		return strncmp(unit, "xbdd@", strlen("xbdd@")) != 0;
 	trace("systemctl %s %s", verb, unit);
@@ -288,4 +307,9 @@ REPLACE(int, node_add, struct cluster *cl, struct meta_node *at, bool replace)
 	return 0;
 }
 
-STUB(int, chores_run, standbys_follow(s), struct site *s)
+REPLACE(int, chores_run, struct site *s, bool is_leader)
+{
+	AUTO(meta_volumes) all = {0};
+
+	return __wrap_cluster_list_volumes(&s->cl, &all) ?: standbys_follow(s, &all);
+}

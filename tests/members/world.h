@@ -48,6 +48,7 @@ struct sim_host {
 	struct data_dir seat[SEATS_MAX], *running;
 	unsigned nseats;
 	char listen_url[HOST_URL_MAX];				     /* of the running member */
+	bool has_service;					     /* its unit is enabled */
 	unsigned standbys_named, standbys_enabled, standbys_running; /* sets of VOLUME_BIT */
 	struct site site;
 	struct agent agent;

@@ -15,7 +15,7 @@ def wait_until(holds, what, seconds=60):
         time.sleep(0.02)
 
 
-def vhost_options(path, megabytes):
+def vhost_options(path, megabytes, reconnects=True):
     # "reconnect" became "reconnect-ms" in QEMU 9.2
     version = subprocess.check_output(["qemu-system-x86_64", "--version"], text=True).split()[3]
     reconnect = "reconnect-ms=200" if tuple(map(int, version.split(".")[:2])) >= (9, 2) else "reconnect=1"
@@ -23,7 +23,7 @@ def vhost_options(path, megabytes):
     size = f"{megabytes * 1024 + 8}K"
     return ["-m", size, "-M", "memory-backend=ram",
             "-object", f"memory-backend-memfd,id=ram,size={size},share=on",
-            "-chardev", f"socket,id=disk,path={path},{reconnect}",
+            "-chardev", f"socket,id=disk,path={path}" + (f",{reconnect}" if reconnects else ""),
             "-device", "vhost-user-blk-pci,chardev=disk,num-queues=2"]
 
 

@@ -24,7 +24,7 @@ static bool changes_cluster(const struct cmd_line *line)
 {
 	static const char *const nouns[] = {"cluster", "config", "key",	      "manager",  "meta",
 					    "mirror",  "node",	 "rebalance", "snapshot", "receive",
-					    "site",    "volume", NULL};
+					    "service", "site",	 "volume",    NULL};
 	static const char *const others[] = {"agent", "backup", "check",  "copy",   "info", "init",
 					     "list",  "load",	"new",	  "offset", "run",  "serve",
 					     "show",  "status", "verify", NULL};

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "control/query/waiting.h"
 #include "cmd/map.h"
 #include "cmd/unit.h"
@@ -183,7 +184,8 @@ static void watch_device(struct cli *c, const struct mapped_device *d, struct wa
 			 "its unflushed data",
 			 d->volume, UNUSABLE_MS / 1000, d->name);
 		w->remover = start_unmap(c, d, true);
-	} else if (is_shutdown && clock_now_ms() >= w->revive_ms && unit_revive_export(d->volume)) {
+	} else if (is_shutdown && clock_now_ms() >= w->revive_ms &&
+		   !service_open(&c->cluster, d->volume) && unit_revive_export(d->volume)) {
 		w->revive_ms = clock_now_ms() + REVIVE_MS;
 	}
 }

@@ -365,6 +365,8 @@ int cmd_map(struct cli *c)
 		return CMD_FAILED;
 	if (cli_read_sector_size(c, &sector_size))
 		return CMD_USAGE;
+	if (!again && !cmd_opt(&c->line, "wait") && map_open_in_service(c, is_shared))
+		return CMD_FAILED;
 	is_stale = cmd_opt(&c->line, "wait") && map_wait(c, again);
 	if (again && !device_list(c->line.arg[0], &d, 1))
 		return CMD_OK;

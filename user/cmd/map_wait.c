@@ -7,6 +7,7 @@
 
 #include "control/query/daemons.h"
 #include "cmd/map.h"
+#include "control/query/service.h"
 #include "control/query/waiting.h"
 #include "sys/io/clock.h"
 #include "sys/io/service.h"
@@ -14,6 +15,7 @@
 #define FIRST_POLL_MS 50u
 #define LAST_POLL_MS  1000u
 #define RESTART_MS    10000
+#define OPEN_MS	      10000u /* longer than a takeover from a dead owner */
 
 static void report_wait(struct cli *c, bool is_open, char reported[CLUSTER_WHY_MAX])
 {
@@ -82,6 +84,7 @@ bool map_wait(struct cli *c, bool again)
 		if ((is_ready && clock_now_ms() >= not_before) || err == -EACCES ||
 		    (again && !is_mapped))
 			break;
+		(void)service_open(&c->cluster, c->line.arg[0]);
 		is_stale = poll_standby(c, is_mapped);
 		if (ms > LAST_POLL_MS / 2 && !is_ready)
 			report_wait(c, !err, reported);
@@ -89,4 +92,41 @@ bool map_wait(struct cli *c, bool again)
 	}
 	service_tell("STATUS=");
 	return is_stale;
+}
+
+static bool is_open_here(struct cli *c, bool is_shared)
+{
+	json_auto_t *owner = NULL, *standby = NULL;
+
+	if (!daemon_call(&c->cluster, "export", c->line.arg[0], "status", &owner))
+		return daemon_true(owner, "serving") &&
+		       json_array_size(json_object_get(owner, "listen"));
+	return is_shared &&
+	       !daemon_call(&c->cluster, "standby", c->line.arg[0], "status", &standby) &&
+	       json_array_size(json_object_get(standby, "listen"));
+}
+
+int map_open_in_service(struct cli *c, bool is_shared)
+{
+	const char *volume = c->line.arg[0];
+	struct deadline d = {OPEN_MS, FIRST_POLL_MS};
+	struct waiting_list exports;
+
+	do {
+		if (!service_open(&c->cluster, volume) || is_open_here(c, is_shared))
+			return CMD_OK;
+		(void)poll_standby(c, is_shared);
+	} while (!cluster_wait(&c->cluster, &d));
+	waiting_list(&exports, c->conf.run_dir, volume);
+	if (exports.n && exports.at->standby)
+		cli_error(c, -XBD_EINUSE,
+			  "volume %s is in use on another host: stop its clients there, or add "
+			  "--wait",
+			  volume);
+	else
+		cli_error(c, -ENOTCONN, "volume %s is not open yet: %s", volume,
+			  exports.n ? exports.at->why
+				    : "see \"xbd status\" and \"journalctl -u xbd-volumes\"");
+	free(exports.at);
+	return CMD_FAILED;
 }

@@ -20,7 +20,7 @@ foreach name : [
     'receive-offset', 'receive-abort', 'snapshot-unschedule',
     'mirror-add', 'mirror-list', 'mirror-sync', 'mirror-demote', 'mirror-promote', 'mirror-resync', 'mirror-remove',
     'mirror-leave', 'mirror-serve', 'site-add', 'site-list', 'site-remove',
-    'worker-add', 'worker-remove', 'worker-list',
+    'service-run', 'service-enable', 'worker-add', 'worker-remove', 'worker-list',
     'events', 'notify-test', 'notify-send',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
     'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
@@ -69,6 +69,7 @@ commands_src = files(
     'metrics.c',
     'mirror.c',
     'mirror_results.c',
+    'service.c',
     'site.c',
     'misc.c',
     'node.c',
@@ -102,7 +103,7 @@ commands_src = files(
 xbd = executable('xbd', commands_src, bpf_skel['trace'],
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, store, io, export, library_static, ops, setup, trace, dep_bpf],
+    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, store, io, export, service, library_static, ops, setup, trace, dep_bpf],
     install: true)
 
 # Not `capture`: it keeps the date of an unchanged page, which is then made again after each reconfiguration.

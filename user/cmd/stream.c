@@ -10,6 +10,7 @@
 #include "control/query/view_plan.h"
 #include "cmd/volume.h"
 #include "sys/io/clock.h"
+#include "control/query/service.h"
 #include "ops/stream/stream.h"
 #include "sys/io/file.h"
 #include "cmd/stdout.h"
@@ -157,6 +158,7 @@ static int receive_stream(struct cli *c, struct progress *p)
 			c->cluster.why, t->volume, t->offset, t->volume);
 	if (err)
 		return cli_result(c, err);
+	(void)service_offers(&c->cluster, t->volume); /* the next command may use its socket */
 	if (r->is_repeated)
 		cli_print(c, "volume %s already has snapshot %s\n", t->volume, h->name);
 	else

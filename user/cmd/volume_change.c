@@ -6,6 +6,7 @@
 #include "cmd/map.h"
 #include "cmd/unit.h"
 #include "cmd/volume.h"
+#include "control/query/service.h"
 #include "control/query/take_over.h"
 #include "serve/device/device.h"
 #include "control/query/mirrors.h"
@@ -173,6 +174,7 @@ int cmd_volume_rename(struct cli *c)
 		       check_unmapped(&c->cluster, old) ?: volume_rename(&c->cluster, old, name)))
 		return CMD_FAILED;
 	unit_disable_volume(old, name);
+	(void)service_offers(&c->cluster, name); /* the next command may use its socket */
 	cli_print(c, "volume %s: renamed to %s\n", old, name);
 	return cli_pack(c, "{s:s, s:s}", "name", name, "old_name", old);
 }

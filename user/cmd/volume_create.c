@@ -5,6 +5,7 @@
 #include "base/sector.h"
 #include "cmd/cluster.h"
 #include "cmd/unit.h"
+#include "control/query/service.h"
 #include "control/query/view_plan.h"
 #include "ops/node/node.h"
 #include "ops/volume/change.h"
@@ -116,15 +117,18 @@ static int finish_creation(struct cli *c, int res, const struct meta_volume *v, 
 	if (res < 0)
 		return res == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, res);
 	res = res ? 0 : print_volume(c, v, parent);
-	if (res || !cmd_opt(&c->line, "export"))
+	if (res || cmd_opt(&c->line, "standbys"))
 		return res;
-	res = cli_result(c, unit_start(&c->cluster, "start", "xbd-export", v->name));
-	if (!res)
+	if (cmd_opt(&c->line, "export")) {
+		if (cli_result(c, unit_start(&c->cluster, "start", "xbd-export", v->name)))
+			return CMD_FAILED;
 		unit_start_optional(&c->cluster, "xbd-manager");
-	if (!res && !c->line.json)
-		printf("volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", v->name, v->name,
-		       c->conf.run_dir, v->name);
-	return res;
+	} else if (!service_offers(&c->cluster, v->name)) {
+		return CMD_OK;
+	}
+	cli_print(c, "volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", v->name, v->name,
+		  c->conf.run_dir, v->name);
+	return CMD_OK;
 }
 
 int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out)

@@ -3,6 +3,7 @@
 #include "base/json_text.h"
 #include "cmd/cli.h"
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "control/query/workers.h"
 #include "serve/export/worker.h"
 
@@ -32,7 +33,8 @@ static const char *choose_worker(struct change *ch, const char *volume, int *err
 	for (size_t i = 0; i < json_array_size(ch->workers); i++) {
 		const json_t *w = json_array_get(ch->workers, i);
 
-		if (volume && !workers_find_volume(w, volume))
+		if (volume ? !workers_find_volume(w, volume)
+			   : service_owns_worker(get_text(w, "name")))
 			continue;
 		found = get_text(w, "name");
 		ADD_ITEM(names, "%s", found);

@@ -10,6 +10,7 @@
 #include "cmd/doc.h"
 #include "cmd/ignored.h"
 #include "cmd/stdout.h"
+#include "serve/export/on_demand.h"
 
 #define X(name, former, flag)                                                                      \
 	int cmd_##name(struct cli *c)                                                              \
@@ -110,7 +111,8 @@ static int complete(int nwords, char **words)
 	return CMD_OK;
 }
 
-/* What the build and the completion ask for; not for people. -1 = something else. */
+/* What the build, the completion and the export service ask for; not for people. -1 = something
+ * else. */
 static int run_hidden(int argc, char **argv)
 {
 	if (argc == 3 && !strcmp(argv[1], "--man"))
@@ -119,6 +121,8 @@ static int run_hidden(int argc, char **argv)
 		doc_completion(stdout);
 		return CMD_OK;
 	}
+	if (argc == 3 && !strcmp(argv[1], ON_DEMAND_OPTION))
+		return on_demand_run(argv[2]) ? CMD_FAILED : CMD_OK;
 	if (argc >= 2 && !strcmp(argv[1], "--complete"))
 		return complete(argc - 2, argv + 2);
 	return -1;

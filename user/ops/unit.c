@@ -132,13 +132,20 @@ int unit_start(struct cluster *cl, const char *verb, const char *template, const
 	return 0;
 }
 
+bool unit_is_masked(const char *unit)
+{
+	char path[NAME_BYTES + sizeof(UNITS_DIR)], target[16] = "";
+
+	snprintf(path, sizeof(path), UNITS_DIR "/%s", unit);
+	return readlink(path, target, sizeof(target) - 1) > 0 && !strcmp(target, "/dev/null");
+}
+
 void unit_start_optional(struct cluster *cl, const char *name)
 {
-	char unit[NAME_BYTES], path[NAME_BYTES + sizeof(UNITS_DIR)], target[16] = "";
+	char unit[NAME_BYTES];
 
 	snprintf(unit, sizeof(unit), "%s.service", name);
-	snprintf(path, sizeof(path), UNITS_DIR "/%s", unit);
-	if (readlink(path, target, sizeof(target) - 1) > 0 && !strcmp(target, "/dev/null"))
+	if (unit_is_masked(unit))
 		return;
 	if (unit_control("enable", unit) || unit_control("start", unit))
 		cluster_note(cl, "%s did not start: see \"systemctl status %s\"", unit, name);

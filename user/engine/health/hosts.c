@@ -63,6 +63,12 @@ bool host_lists_volume(const struct host_view *h, const char *key, const char *v
 	return false;
 }
 
+bool host_offers_volume(const struct host_view *h, const char *volume)
+{
+	return json_is_true(json_object_get(h->report, "service")) &&
+	       !host_lists_volume(h, "unserved", volume);
+}
+
 /* A daemon whose disk was dead at its start is restarted, and tries again for a while. */
 const char *disk_state_word(const struct report *daemon, const json_t *failure)
 {
@@ -135,6 +141,8 @@ void diagnose_host(struct findings *l, struct findings *notes, const struct host
 			     .reason = "the report of its agent cannot be decoded");
 	if (*get_text(h->report, "problem"))
 		FINDINGS_ADD(l, AGENT_PROBLEM, .reason = get_text(h->report, "problem"));
+	if (json_is_false(json_object_get(h->report, "service")))
+		FINDINGS_ADD(l, SERVICE_NOT_RUNNING, 0);
 	if (room && json_integer_value(room) < HOST_FREE_MIN)
 		FINDINGS_ADD(l, HOST_SPACE_LOW, .n = NUMBER(json_integer_value(room) >> 20));
 	check_etcd(l, notes, h);
@@ -269,6 +277,9 @@ static enum finding_code check_standby(const struct host_view *h, const char *vo
 		return FINDING_STANDBY_HOST_UNKNOWN;
 	if (host_state(h) == HOST_DOWN)
 		return FINDING_STANDBY_HOST_DOWN;
+	if (json_object_get(h->report, "service")) /* if it does not run, the host has a finding */
+		return host_lists_volume(h, "unserved", volume) ? FINDING_STANDBY_NOT_RUNNING
+								: FINDING_NONE;
 	if (!json_object_get(h->report, "standbys") || host_lists_volume(h, "standbys", volume) ||
 	    host_lists_volume(h, "exports", volume))
 		return FINDING_NONE;
@@ -314,13 +325,14 @@ static json_t *host_json(const struct host_view *h, const struct volume_views *v
 					 "path", get_text(d, "path"), "serial",
 					 get_text(d, "serial"), "state", get_text(d, "state")));
 	}
-	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:O?, s:o, s:o?, s:o}",
+	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:O?, s:o, s:o?, s:o, s:b}",
 			 "name", h->name, "address", h->address, "rack", h->rack, "zone", h->zone,
 			 "role", h->role, "state", host_state_words[host_state(h)], "version",
 			 get_text(h->report, "version"), "etcd_version", host_etcd_version(h),
 			 "problem", get_text(h->report, "problem"), "free",
 			 json_object_get(h->report, "free"), "standbys", standbys, "standby_count",
-			 count, "disks", disks);
+			 count, "disks", disks, "service",
+			 json_is_true(json_object_get(h->report, "service")));
 }
 
 json_t *hosts_json(const struct host_views *all, const struct volume_views *volumes)

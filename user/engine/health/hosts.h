@@ -38,10 +38,13 @@ const char *host_etcd_version(const struct host_view *h);
 /* NULL = the report has no disk of this node. */
 const json_t *host_find_disk(const struct host_view *h, const char *node);
 
-/* A report lists volumes as the concatenation of their tags. key: "standbys" or "exports". */
+/* A report lists volumes as the concatenation of their tags. key: "standbys", "exports" or
+ * "unserved". */
 #define VOLUME_TAG_LEN 8u
 void volume_tag(const char *volume, char tag[VOLUME_TAG_LEN + 1]);
 bool host_lists_volume(const struct host_view *h, const char *key, const char *volume);
+/* Its export service does, if the volume's list of standbys is empty or names the host. */
+bool host_offers_volume(const struct host_view *h, const char *volume);
 
 /* The state of a node's disk for a report. daemon, failure: NULL if there is none. */
 const char *disk_state_word(const struct report *daemon, const json_t *failure);

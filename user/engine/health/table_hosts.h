@@ -27,6 +27,10 @@
 	X(HOST_SPACE_LOW, DEGRADED, "host",                                                        \
 	  "only {n} MiB are free below /var/lib, which holds etcd and the metadata's backups",     \
 	  "free space there")                                                                      \
+	X(SERVICE_NOT_RUNNING, DEGRADED, "host",                                                   \
+	  "its export service does not respond, so clients there cannot use volumes",              \
+	  "run \"systemctl restart xbd-volumes\" there; \"journalctl -u xbd-volumes\" shows why "  \
+	  "it has stopped")                                                                        \
 	X(STANDBY_NOT_RUNNING, DEGRADED, "volume", "its standby on host {reason} does not run",    \
 	  "run \"systemctl start xbd-standby@{other}\" there")                                     \
 	X(STANDBY_HOST_DOWN, DEGRADED, "volume", "its standby's host {reason} is down",            \

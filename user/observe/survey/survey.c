@@ -271,6 +271,9 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
 		FINDINGS_ADD(&s->findings, VOLUME_DELETING, .other = v->name);
 	} else {
+		/* Else a dead owner's host has a finding, and the volume is as good as closed. */
+		bool needs_owner = !r && !survey_is_offered_elsewhere(s, v, c->owner);
+
 		view_copies(s, c, &view);
 		view.damaged = check_damage(s, c);
 		diagnose_volume(&s->findings, &view);
@@ -278,9 +281,9 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 			survey_deleted(s, c, &view, intents);
 		if (c->lost_snapshots && !view.damaged)
 			FINDINGS_ADD(&s->findings, SNAPSHOTS_LOST, .n = NUMBER(c->lost_snapshots));
-		if (view.state == VOLUME_CLOSED && !r)
+		if (view.state == VOLUME_CLOSED && needs_owner)
 			check_owner(s, c, &view);
-		if (silent && !r && !meta_is_hidden(v) &&
+		if (silent && needs_owner && !meta_is_hidden(v) &&
 		    take_over_is_idle(s->cl, &s->nodes, v, silent->silent.epoch)) {
 			view.health = HEALTH_DOWN;
 			name_last_owner(

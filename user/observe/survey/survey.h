@@ -75,6 +75,10 @@ void survey_name_nodes(struct survey *s, const struct meta_volume *only);
 /* The names of hosts; "" = not known. address: as in struct volume_view. */
 const char *survey_node_host(const struct survey *s, size_t i);
 const char *survey_name_owner(const struct survey *s, const char *volume, const char *address);
+/* The owner is a host of the roster, and the first client of another one would take the volume
+ * over. */
+bool survey_is_offered_elsewhere(const struct survey *s, const struct meta_volume *v,
+				 const char *owner_address);
 /* NULL unless this host is in the roster. */
 const struct host_view *survey_find_self(const struct survey *s);
 /* survey_causes.c: puts each host that is down first, with its consequences. Comes last. */

@@ -76,6 +76,18 @@ const char *survey_name_owner(const struct survey *s, const char *volume, const 
 	return exporting == 1 ? found->name : "";
 }
 
+bool survey_is_offered_elsewhere(const struct survey *s, const struct meta_volume *v,
+				 const char *owner_address)
+{
+	const char *owner = survey_name_owner(s, v->name, owner_address);
+
+	FOR_EACH (h, s->hosts)
+		if (*owner && strcmp(h->name, owner) && host_offers_volume(h, v->name) &&
+		    (!v->standbys.n || meta_standby_find(&v->standbys, h->name) >= 0))
+			return true;
+	return false;
+}
+
 void survey_name_nodes(struct survey *s, const struct meta_volume *only)
 {
 	for (size_t i = 0; i < s->nodes.n; i++) {
@@ -235,6 +247,9 @@ static enum health check_standbys(struct survey *s, const struct loss_sites *hos
 	for (uint32_t i = 0; i < v->standbys.n; i++)
 		if (views[i])
 			level = health_worse(level, check_reach(s, views[i], v));
+	FOR_EACH (h, s->hosts)
+		if (!v->standbys.n && host_offers_volume(h, v->name))
+			level = health_worse(level, check_reach(s, h, v));
 	f = diagnose_standby_loss(&s->findings, hosts, &group, v->name);
 	return f ? health_worse(level, f->level) : level;
 }

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "control/query/service.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
 #include "sys/io/service.h"
@@ -27,6 +28,7 @@
 #define RESTART_MS	30000u
 #define GOSSIP_MS	300000
 #define CHORES_MS	2000 /* between two runs, at least */
+#define SETTLE_MS	1500 /* a command has made all its changes by then */
 #define CHORES_IDLE_MS	3600000
 #define ETCD_TIMEOUT_MS 4000
 
@@ -89,13 +91,43 @@ static int run_chores(struct agent *a)
 	struct failure nodes;
 	int err;
 
-	if (age_ms < (a->has_news ? CHORES_MS : CHORES_IDLE_MS) && a->chores_ms)
+	if (a->chores_ms &&
+	    (age_ms < (a->has_news ? CHORES_MS : CHORES_IDLE_MS) || clock_now_ms() < a->settled_ms))
 		return a->chores.err ? cluster_restore_failure(&a->s->cl, &a->chores) : 0;
 	a->chores_ms = clock_now_ms();
 	nodes = cluster_save_failure(&a->s->cl, own_nodes_follow(a->s, &a->restarted));
-	err = (a->s->self ? chores_run(a->s) : 0) ?: cluster_restore_failure(&a->s->cl, &nodes);
+	err = (a->s->self ? chores_run(a->s, a->lead.is_leader) : 0)
+		      ?: cluster_restore_failure(&a->s->cl, &nodes);
 	a->has_news = err;
 	a->chores = cluster_save_failure(&a->s->cl, err);
+	return err;
+}
+
+static bool is_changing(const json_t *roster)
+{
+	unsigned voters = 0, able = 0;
+	bool is_leaving = false;
+
+	FOR_HOSTS (h, roster) {
+		voters += get_flag(h, "voter");
+		able += get_flag(h, "can_vote");
+		is_leaving |= get_flag(h, "leaving");
+	}
+	return is_leaving || get_number(roster, "phase") || get_flag(roster, "rotate") ||
+	       voters != (able >= PLAN_VOTERS ? PLAN_VOTERS : 1);
+}
+
+/* It queries every member of etcd, which a change of a volume does not call for. */
+static int run_lead(struct agent *a)
+{
+	struct site *s = a->s;
+	int err;
+
+	if (!host_has_seat(s->self) || clock_now_ms() < a->lead_at)
+		return 0;
+	err = lead_step(s, &a->lead);
+	if (!err && !a->lead.is_busy && !*a->lead.waiting && !is_changing(s->roster))
+		a->lead_at = clock_now_ms() + IDLE_MS / 2;
 	return err;
 }
 
@@ -113,17 +145,20 @@ int agent_iterate(struct agent *a)
 		err = apply_files(s);
 	if (err || !s->self)
 		return err;
-	unreachable = site_refresh(s);
+	unreachable = a->is_current ? 0 : site_refresh(s);
 	first = cluster_save_failure(&s->cl, unreachable);
 	if (unreachable || !a->gossip_ms || clock_now_ms() - a->gossip_ms > GOSSIP_MS)
 		err = gossip(a);
-	a->has_news |= a->applied != get_number(s->roster, "version");
+	if (a->applied != get_number(s->roster, "version")) {
+		a->has_news = true;
+		a->settled_ms = a->lead_at = 0;
+	}
 	if (!err && (a->applied != get_number(s->roster, "version") ||
 		     clock_now_ms() - a->applied_ms > IDLE_MS))
 		err = apply_roster(a, !unreachable);
 	if (err || unreachable || !s->self)
 		return err ?: cluster_restore_failure(&s->cl, &first);
-	err = site_connect(s) ?: host_has_seat(s->self) ? lead_step(s, &a->lead) : 0;
+	err = site_connect(s) ?: run_lead(a);
 	err = err ?: run_chores(a);
 	if (!err && host_has_seat(s->self) && !preflight_has_etcd())
 		return site_fail(s, -ENOENT,
@@ -156,20 +191,6 @@ static void report(struct agent *a, int err)
 	service_tell("WATCHDOG=1");
 }
 
-static bool is_changing(const json_t *roster)
-{
-	unsigned voters = 0, able = 0;
-	bool is_leaving = false;
-
-	FOR_HOSTS (h, roster) {
-		voters += get_flag(h, "voter");
-		able += get_flag(h, "can_vote");
-		is_leaving |= get_flag(h, "leaving");
-	}
-	return is_leaving || get_number(roster, "phase") || get_flag(roster, "rotate") ||
-	       voters != (able >= PLAN_VOTERS ? PLAN_VOTERS : 1);
-}
-
 static void pause_until_news(struct agent *a, int err)
 {
 	struct site *s = a->s;
@@ -181,7 +202,11 @@ static void pause_until_news(struct agent *a, int err)
 		news = meta_watch(s->cl.meta, a->lead.is_busy ? 0
 					      : is_soon	      ? CHANGING_MS
 							      : IDLE_MS);
-	a->has_news |= news > 0 && news & META_CHANGED;
+	if (!a->has_news && news > 0 && news & META_CHANGED) {
+		a->has_news = true;
+		a->settled_ms = clock_now_ms() + SETTLE_MS;
+	}
+	a->is_current = !news;
 	if (news < 0)
 		site_disconnect(s);
 }
@@ -196,7 +221,7 @@ static int retire(struct site *s)
 	(void)unlink(OLDER_REPORT);
 	(void)unlink(SITE_REPORT);
 	if (SYSTEMCTL(s, "disable", "--now", "--no-block", UNIT_ETCD, "xbd-manager.service") ||
-	    SYSTEMCTL(s, "disable", UNIT_AGENT))
+	    SYSTEMCTL(s, "disable", SERVICE_UNIT, UNIT_AGENT))
 		return site_fail(s, -EIO, "cannot disable the units of the cluster");
 	return 0;
 }

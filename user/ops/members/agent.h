@@ -17,6 +17,9 @@ struct agent {
 	json_int_t applied; /* version of the roster */
 	json_int_t stage;   /* of rotations, applied completely; -1 = none */
 	int64_t applied_ms, gossip_ms, chores_ms;
+	int64_t settled_ms; /* chores wait until then for more changes of the metadata */
+	int64_t lead_at;    /* of the next lead_step, unless the roster changes */
+	bool is_current;    /* etcd has just confirmed that nothing has changed */
 	bool has_news, is_removed;
 	char problem[CLUSTER_WHY_MAX];
 	struct failure chores; /* of their last run */

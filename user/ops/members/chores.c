@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "sys/config/paths.h"
+#include "control/meta/snapshot.h"
 #include "control/query/revision.h"
 #include "ops/members/registry.h"
 #include "ops/members/standbys.h"
@@ -40,7 +41,7 @@ static void make_private(const char *path)
 	close(fd);
 }
 
-static int back_up(struct site *s)
+static int back_up(struct site *s, struct meta *snapshot, time_t taken)
 {
 	AUTO_TEXT *text = NULL;
 	struct meta_count n;
@@ -48,7 +49,7 @@ static int back_up(struct site *s)
 
 	if (err)
 		return FILE_FAIL(s->cl.why, err, "create", SITE_BACKUPS);
-	err = backup_save(&s->cl, SITE_BACKUP, &n);
+	err = backup_save_snapshot(&s->cl, snapshot, taken, SITE_BACKUP, &n);
 	if (err)
 		return err;
 	make_private(SITE_BACKUP);
@@ -57,15 +58,38 @@ static int back_up(struct site *s)
 		       ?: keep_backup(s, text, SITE_BACKUPS "/day-%a", PKI_DAY_S);
 }
 
-/* Empty or restored metadata must neither replace the good backups nor disable standbys. */
-int chores_run(struct site *s)
+static int load_registry(struct site *s, struct cluster *copy, struct registry *r)
 {
+	int err = registry_load(copy, r);
+
+	if (err)
+		return site_fail(s, err, "%s", copy->why);
+	return cluster_hosts_parse(s->roster, &r->hosts) ? cluster_fail_memory(&s->cl) : 0;
+}
+
+/* Empty or restored metadata must neither replace the good backups nor disable standbys. */
+static int run_with_copy(struct site *s, struct cluster *copy, time_t taken)
+{
+	AUTO(meta_volumes) all = {0};
 	AUTO(registry) r = {0};
-	int err = registry_load(&s->cl, &r);
+	int err = load_registry(s, copy, &r);
 
 	if (err || !r.nodes.n || (err = revision_check(&s->cl, &r.nodes)))
 		return err;
 	registry_release_moved(&s->cl, &r, s->systemctl);
-	err = standbys_follow(s);
-	return back_up(s) ?: err;
+	err = cluster_list_volumes(copy, &all);
+	err = err ? site_fail(s, err, "%s", copy->why) : standbys_follow(s, &all);
+	return back_up(s, copy->meta, taken) ?: err;
+}
+
+/* Every host does this after every change, so the metadata is read only once. */
+int chores_run(struct site *s, bool is_leader)
+{
+	struct cluster copy = {.conf = &s->conf};
+	time_t taken = is_leader ? time(NULL) : 0;
+	int err = cluster_result(&s->cl, meta_snapshot_take(s->cl.meta, NULL, &copy.meta));
+
+	err = err ?: run_with_copy(s, &copy, taken);
+	cluster_close(&copy);
+	return err;
 }

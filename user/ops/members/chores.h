@@ -7,8 +7,8 @@
 
 /*
  * Saves the metadata as SITE_BACKUP, and keeps one backup for each hour and each weekday. Then
- * standbys_follow().
+ * standbys_follow(). Only etcd's leader notes the backup in the metadata.
  */
-int chores_run(struct site *s);
+int chores_run(struct site *s, bool is_leader);
 
 #endif

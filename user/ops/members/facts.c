@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "control/admin/admin.h"
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "control/query/waiting.h"
 #include "engine/health/hosts.h"
 #include "engine/health/relay.h"
@@ -17,12 +18,14 @@
 #include "ops/host/serial.h"
 #include "ops/host/tree.h"
 #include "ops/members/nodes.h"
+#include "ops/members/offering.h"
 #include "ops/members/server.h"
 
 #define DAEMONS_EVERY_MS  10000
 #define DAEMONS_MS	  1000u
 #define ETCD_MS		  3000u
 #define PROBLEM_MS	  3000 /* an election or a concurrent change has passed by then */
+#define SERVICE_MS	  5000 /* a restart has ended by then */
 #define FINDINGS_MAX	  8u
 #define FAILURE_BYTES_MAX 8192u
 #define SOCKET_SUFFIX	  ".sock"
@@ -294,6 +297,35 @@ static void add_problem(json_t *report, struct facts *f)
 	SET_FIELDS(report, "{s:s}", "problem", now - f->problem_ms < PROBLEM_MS ? "" : problem);
 }
 
+/* Those that it leaves to an export that does not run. */
+static json_t *tag_unserved(const json_t *status, const json_t *sockets)
+{
+	json_auto_t *missing = json_array();
+
+	FOR_ITEMS (volume, json_object_get(status, "not_offered")) {
+		json_auto_t *owner = json_sprintf("export-%s", json_string_value(volume));
+		json_auto_t *standby = json_sprintf("standby-%s", json_string_value(volume));
+
+		if (!roster_has_text(sockets, json_string_value(owner)) &&
+		    !roster_has_text(sockets, json_string_value(standby)))
+			json_array_append(missing, owner);
+	}
+	return tag_volumes(missing, NULL);
+}
+
+static void add_service(json_t *report, struct site *s, struct facts *f, const json_t *sockets)
+{
+	json_auto_t *status = NULL;
+	int64_t now = clock_now_ms();
+
+	(void)daemon_call(&s->cl, SERVICE_KIND, SERVICE_NAME, "status", &status);
+	f->no_service_ms = status ? 0 : f->no_service_ms ?: now;
+	if (status || offering_is_expected(s))
+		SET_FIELDS(report, "{s:b, s:o*}", "service",
+			   status || now - f->no_service_ms < SERVICE_MS, "unserved",
+			   tag_unserved(status, sockets));
+}
+
 json_t *facts_collect(struct site *s, struct facts *f)
 {
 	json_auto_t *sockets = list_sockets(s->conf.run_dir);
@@ -304,6 +336,7 @@ json_t *facts_collect(struct site *s, struct facts *f)
 
 	query_daemons(s, f, sockets);
 	json_object_update(report, f->daemons);
+	add_service(report, s, f, sockets);
 	add_etcd(report, f);
 	add_free_space(report);
 	add_problem(report, f);

@@ -13,7 +13,8 @@ struct facts {
 	json_t *sockets; /* the control sockets that were served then */
 	json_t *failed;	 /* for relay_encode() */
 	int64_t daemons_ms;
-	int64_t problem_ms; /* since when the agent has one; 0 = it has none */
+	int64_t problem_ms;    /* since when the agent has one; 0 = it has none */
+	int64_t no_service_ms; /* since when the export service is missing; 0 = it is not */
 	int64_t etcd_ctime;
 	char etcd_version[32];
 };

@@ -385,6 +385,7 @@ int lead_step(struct site *s, struct lead *l)
 		err = run_round(r);
 	else if (!err)
 		lead_free(l);
+	l->is_leader = own && own->leader;
 	if (err == -EAGAIN || err == -XBD_ESTALE) {
 		memcpy(l->waiting, s->cl.why, sizeof(l->waiting));
 		err = 0;

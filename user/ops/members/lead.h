@@ -9,6 +9,7 @@
 struct lead {
 	json_t *hosts;	   /* by key: since when its agent and its etcd are silent, and attempts */
 	int64_t defrag_ms; /* of the last attempt */
+	bool is_leader;	   /* at the last lead_step */
 	/* Set by lead_step, and reset by its caller. */
 	bool is_busy;		       /* the next step should follow soon */
 	char waiting[CLUSTER_WHY_MAX]; /* what holds up the next step; "" = nothing */

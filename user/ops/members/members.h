@@ -6,6 +6,7 @@
  *   found, join, recover, change, agent    these operations
  *   adopt, registry                        stores that a host brings along
  *   lead, server, chores, nodes, standbys  parts of the agent
+ *   offering                               which hosts run the export service
  *   report, facts                          the part that publishes the state of its host
  *   preflight, voters, apply, solo         checks and changes of this host
  *   prerequisites, versions                the kernel and the etcd that it needs
@@ -49,6 +50,8 @@ int members_invite(struct site *s, unsigned uses, unsigned valid_s, char text[TO
 int members_remove(struct site *s, const char *name, bool force);
 /* level: "mac", "aead" or NULL. force: without the hosts that do not respond. */
 int members_rotate(struct site *s, const char *level, bool force);
+/* Has the agents run the export service, and waits until those that respond do. */
+int members_enable_service(struct site *s);
 /* Fails unless all are hosts of the cluster. *has_all: the list was "all", and now has them. */
 int members_check_hosts(struct site *s, struct meta_standbys *hosts, bool *has_all);
 /*

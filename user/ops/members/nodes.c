@@ -260,7 +260,7 @@ int own_nodes_follow(struct site *s, uint32_t *restarted)
 	json_auto_t *applied = NULL;
 	struct failure moving = {0};
 	AUTO(nodes) own = {0};
-	int err = load_own(s, &own) ?: site_edit(s, claim_nodes, &own);
+	int err = load_own(s, &own) ?: site_edit_if_needed(s, claim_nodes, &own);
 
 	if (err || !s->self)
 		return err;
@@ -271,6 +271,6 @@ int own_nodes_follow(struct site *s, uint32_t *restarted)
 	record_note_labels(applied);
 	if (moving.err)
 		json_object_del(applied, "moves");
-	err = err ?: site_edit(s, note_progress, applied);
+	err = err ?: site_edit_if_needed(s, note_progress, applied);
 	return err || !moving.err ? err : cluster_restore_failure(&s->cl, &moving);
 }

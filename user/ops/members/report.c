@@ -118,7 +118,7 @@ static void add_missing(struct reporter *r, json_t *report)
 	json_auto_t *locks = NULL;
 
 	if (clock_now_ms() - r->locks_ms >= ROUND_MS) {
-		int err = claims_load(&cl, &locks);
+		int err = claims_load_managers(&cl, &locks);
 
 		r->locks_ms = clock_now_ms();
 		managers_observe(&r->gaps, err ? NULL : locks, r->locks_ms);
@@ -136,7 +136,7 @@ static int publish(struct reporter *r)
 		managers_observe(&r->gaps, NULL, now);
 	else
 		add_missing(r, report);
-	if (!err && *get_text(report, "standbys"))
+	if (!err && (*get_text(report, "standbys") || get_flag(report, "service")))
 		add_unreached(r, report);
 	if (!err && r->allowed_ms - now < (int64_t)WRITE_BURST * WRITE_MS &&
 	    host_report_is_news(r->published, report, now - r->published_ms))

@@ -12,6 +12,7 @@
 #include "ops/members/upgrade_units.h"
 #include "sys/io/clock.h"
 #include "sys/io/shmem.h"
+#include "ops/members/offering.h"
 #include "ops/members/standbys.h"
 
 #define CALLERS_MAX 32
@@ -44,6 +45,7 @@ static int reply_status(struct caller *c, json_t *reply)
 		return 0;
 	}
 	json_object_update(reply, report);
+	SET_FIELDS(reply, "{s:b}", "awaits_service", offering_is_awaited(s));
 	SET_FIELDS(reply, "{s:b, s:I}", "alive",
 		   report && clock_now_ms() / 1000 - get_number(report, "uptime") <
 				     SERVER_REPORT_AGE_S,

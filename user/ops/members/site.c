@@ -308,6 +308,13 @@ int site_edit(struct site *s, roster_edit_fn *edit, void *arg)
 	}
 }
 
+int site_edit_if_needed(struct site *s, roster_edit_fn *edit, void *arg)
+{
+	json_auto_t *roster = json_deep_copy(s->roster);
+
+	return edit(s, roster, arg) ? site_edit(s, edit, arg) : 0;
+}
+
 int site_list_etcd(struct site *s, struct etcd_members *out)
 {
 	return site_connect(s)

@@ -78,6 +78,9 @@ int site_refresh(struct site *s);
  */
 typedef int roster_edit_fn(struct site *s, json_t *roster, void *arg);
 int site_edit(struct site *s, roster_edit_fn *edit, void *arg);
+/* The same, unless it would not change s->roster. For the agent, which runs again after any change.
+ */
+int site_edit_if_needed(struct site *s, roster_edit_fn *edit, void *arg);
 /* Stores a changed copy of s->roster. -XBD_ESTALE: etcd has a newer one. */
 int site_publish(struct site *s, json_t *roster);
 /* Only stores it in etcd, with its version as it is. `after`: the highest that etcd may have. */

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/members/standbys.h"
 
+#include <unistd.h>
+
 #include "control/commit/commit.h"
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "sys/io/clock.h"
 #include "ops/members/members.h"
+#include "ops/members/offering.h"
+#include "ops/unit.h"
 
 #define START_MS     120000u
 #define PAUSE_MS     500u
@@ -42,13 +47,41 @@ bool standbys_is_served(struct site *s, const char *volume)
 {
 	json_auto_t *unit = json_sprintf("xbd-standby@%s.service", volume);
 
-	return !SYSTEMCTL(s, "is-active", json_string_value(unit)) ||
+	return (offering_is_expected(s) && service_offers(&s->cl, volume)) ||
+	       !SYSTEMCTL(s, "is-active", json_string_value(unit)) ||
 	       is_served_otherwise(s, volume);
+}
+
+/* The export service knows nothing of what "systemctl edit" has added. */
+static bool needs_unit(const struct site *s, const char *volume)
+{
+	json_auto_t *own = json_sprintf(UNITS_DIR "/xbd-standby@%s.service.d", volume);
+
+	return !offering_is_expected(s) || !access(json_string_value(own), F_OK) ||
+	       !access(UNITS_DIR "/xbd-standby@.service.d", F_OK);
+}
+
+static bool is_unused(struct site *s, const char *volume)
+{
+	json_auto_t *status = NULL;
+
+	if (daemon_call(&s->cl, "standby", volume, "status", &status))
+		(void)daemon_call(&s->cl, "export", volume, "status", &status);
+	return json_object_get(status, "clients") && !get_number(status, "clients");
+}
+
+static int disable_unit(struct site *s, const char *volume)
+{
+	int err = run_standby_unit(s, "disable", volume);
+
+	if (err || needs_unit(s, volume) || !is_unused(s, volume))
+		return err;
+	return run_standby_unit(s, "stop", volume);
 }
 
 /*
  * `wanted` and the file map names of volumes to UUIDs. A unit is started once, so an operator can
- * stop it. It is never stopped here, since it may have clients.
+ * stop it. It is stopped here only to make way for the export service, and if it has no clients.
  */
 static int apply_standbys(struct site *s, json_t *wanted)
 {
@@ -62,7 +95,7 @@ static int apply_standbys(struct site *s, json_t *wanted)
 	json_object_foreach(enabled, name, uuid)
 	{
 		if (!err && !json_object_get(wanted, name))
-			err = run_standby_unit(s, "disable", name);
+			err = disable_unit(s, name);
 	}
 	json_object_foreach_safe(wanted, next, name, uuid)
 	{
@@ -127,16 +160,15 @@ static int note_name(struct site *s, json_t *roster, void *naming)
 	return !json_equal(roster, s->roster);
 }
 
-int standbys_follow(struct site *s)
+int standbys_follow(struct site *s, struct meta_volumes *all)
 {
 	const struct commit base = {.cl = &s->cl};
 	json_auto_t *wanted = json_object();
-	AUTO(meta_volumes) all = {0};
 	struct naming naming = {0};
-	int err = cluster_list_volumes(&s->cl, &all);
+	int err = 0;
 
 	snprintf(naming.name, sizeof(naming.name), "%s", get_text(s->self, "name"));
-	FOR_EACH (v, all) {
+	FOR_EACH (v, *all) {
 		struct commit needed = base;
 
 		(void)edit_list(&needed, v, s);
@@ -147,10 +179,11 @@ int standbys_follow(struct site *s)
 		naming.has_former |=
 			meta_standby_find(&v->standbys, get_text(s->self, "former_name")) >= 0;
 		if (roster_has_text(json_object_get(s->roster, "standbys"), UUID_TEXT(&v->uuid)) &&
-		    meta_standby_find(&v->standbys, naming.name) >= 0)
+		    meta_standby_find(&v->standbys, naming.name) >= 0 && needs_unit(s, v->name))
 			SET_FIELDS(wanted, "{s:s}", v->name, UUID_TEXT(&v->uuid));
 	}
-	return err ?: apply_standbys(s, wanted) ?: site_edit(s, note_name, &naming);
+	err = err ?: offering_follow(s);
+	return err ?: apply_standbys(s, wanted) ?: site_edit_if_needed(s, note_name, &naming);
 }
 
 void standbys_drop(struct site *s)
@@ -246,7 +279,8 @@ static int check_standbys(struct site *s, const struct meta_volume *v)
 			return site_fail(
 				s, -EAGAIN,
 				"the volume exists, but its standby on %s has not started: "
-				"see \"journalctl -u xbd-agent -u xbd-standby@%s\" there",
+				"see \"journalctl -u xbd-agent -u xbd-volumes -u xbd-standby@%s\" "
+				"there",
 				host, v->name);
 		if (!reply)
 			err = site_fail(s, -EHOSTDOWN,

@@ -6,7 +6,9 @@
 #include "base/guard.h"
 #include "base/version.h"
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "control/query/waiting.h"
+#include "engine/health/diagnose.h"
 #include "sys/io/clock.h"
 #include "ops/host/tree.h"
 #include "ops/members/prerequisites.h"
@@ -100,6 +102,21 @@ static int has_old_program(struct site *s, const char *unit, json_int_t pid)
 	return len > (ssize_t)strlen(DELETED) && !strcmp(path + len - strlen(DELETED), DELETED);
 }
 
+static bool has_old_library(json_int_t pid)
+{
+	char path[48], line[PATH_MAX + 128];
+	bool found = false;
+	FILE *maps;
+
+	snprintf(path, sizeof(path), "/proc/%lld/maps", (long long)pid);
+	maps = fopen(path, "re");
+	while (maps && !found && fgets(line, sizeof(line), maps))
+		found = strstr(line, " r-xp ") && strstr(line, ".so") && strstr(line, DELETED "\n");
+	if (maps)
+		(void)fclose(maps);
+	return found;
+}
+
 /* The kernel's connection looks like any other, but its device names the export. */
 static bool has_nbd_device(const json_t *status)
 {
@@ -133,6 +150,20 @@ static void describe_export(struct scan *c, json_t *daemon)
 			   upgrade_judge_clients(status, has_nbd_device(status)));
 }
 
+/* It passes its connections on, but only once their requests have ended. */
+static void describe_service(const struct scan *c, json_t *daemon)
+{
+	FOR_EACH (r, c->daemons) {
+		if (!r->export || !r->status ||
+		    !service_owns_worker(get_text(r->status->json, "worker")))
+			continue;
+		SET_FIELDS(daemon, "{s:b}", "owner", true);
+		if (r->status->oldest_request.age_ms >= BLOCKED_MS)
+			SET_FIELDS(daemon, "{s:o}", "spare",
+				   json_sprintf("requests of volume %s do not end", r->name));
+	}
+}
+
 static int add_daemon(struct scan *c, const json_t *unit, json_t *list)
 {
 	const char *name = get_text(unit, "Id"), *state = describe_state(c, unit), *cause = NULL;
@@ -149,13 +180,18 @@ static int add_daemon(struct scan *c, const json_t *unit, json_t *list)
 		return is_old;
 	if (is_old)
 		cause = "program";
+	else if (pid && strcmp(state, "starting") &&
+		 has_old_library(pid)) /* or it is still systemd */
+		cause = "library";
 	else if (pid && get_start_ms(unit) < get_number(c->changes, daemon_words[kind]))
 		cause = "settings";
 	daemon = json_pack("{s:s, s:I, s:s, s:s*}", "unit", name, "pid", pid, "state", state,
 			   "outdated", cause);
 	if (cause && kind == DAEMON_ETCD)
 		SET_FIELDS(daemon, "{s:s}", "installed", prerequisites_find_etcd(version));
-	if (cause && kind == DAEMON_EXPORT)
+	if (cause && !strcmp(name, SERVICE_UNIT))
+		describe_service(c, daemon);
+	else if (cause && kind == DAEMON_EXPORT)
 		describe_export(c, daemon);
 	return json_array_append_new(list, daemon) ? cluster_fail_memory(&c->s->cl) : 0;
 }

@@ -15,19 +15,28 @@ static int count_records(struct cluster *cl, struct meta *backup, struct meta_co
 	return err ? cluster_fail(cl, err, "%s", meta_why(backup)) : 0;
 }
 
-int backup_save(struct cluster *cl, const char *path, struct meta_count *n)
+int backup_save_snapshot(struct cluster *cl, struct meta *snapshot, time_t taken, const char *path,
+			 struct meta_count *n)
 {
 	struct meta_intent made = meta_intent_make(INTENT_BACKUP, NULL, NULL);
+	int err = count_records(cl, snapshot, n)
+			  ?: meta_snapshot_save(snapshot, path, cl->why, sizeof(cl->why));
+
+	made.since = (uint64_t)taken;
+	if (!err && taken) /* for status; a backup needs only read access */
+		(void)intent_store(cl, &made);
+	return err;
+}
+
+int backup_save(struct cluster *cl, const char *path, struct meta_count *n)
+{
 	struct meta *backup = NULL;
+	time_t taken = time(NULL);
 	int err = cluster_open(cl, false);
 
-	made.since = (uint64_t)time(NULL);
 	err = err ?: cluster_result(cl, meta_snapshot_take(cl->meta, NULL, &backup));
-	err = err ?: count_records(cl, backup, n);
-	err = err ?: meta_snapshot_save(backup, path, cl->why, sizeof(cl->why));
+	err = err ?: backup_save_snapshot(cl, backup, taken, path, n);
 	meta_close(backup);
-	if (!err) /* for status; a backup needs only read access */
-		(void)intent_store(cl, &made);
 	return err;
 }
 

@@ -3,6 +3,8 @@
 #ifndef XBD_OPS_NODE_NODE_H
 #define XBD_OPS_NODE_NODE_H
 
+#include <time.h>
+
 #include "control/commit/commit.h"
 #include "control/meta/copy.h"
 #include "control/query/nodes.h"
@@ -36,6 +38,10 @@ int node_remove(struct cluster *cl, const char *name);
 /* backup.c: backups of the metadata. */
 
 int backup_save(struct cluster *cl, const char *path, struct meta_count *n);
+/* The same with a snapshot of all the metadata that was begun at that time; 0 = status
+ * need not know of this backup. */
+int backup_save_snapshot(struct cluster *cl, struct meta *snapshot, time_t taken, const char *path,
+			 struct meta_count *n);
 int backup_restore(struct cluster *cl, const char *path, bool force, struct meta_count *n);
 
 /* maintenance.c: a machine is taken down on purpose: the manager leaves the replicas of its nodes

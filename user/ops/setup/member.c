@@ -6,6 +6,7 @@
 #include "control/query/daemons.h"
 #include "ops/host/content.h"
 #include "ops/members/adopt.h"
+#include "ops/members/offering.h"
 #include "ops/setup/join.h"
 #include "ops/unit.h"
 
@@ -169,6 +170,8 @@ int member_start(struct member_setup *m)
 		return err;
 	unit_start_optional(&s->cl, "xbd-manager");
 	unit_start_optional(&s->cl, "xbd-metrics");
+	if (offering_is_expected(s))
+		unit_start_optional(&s->cl, "xbd-volumes");
 	if (m->n->role == ROLE_CLIENT)
 		return members_await_voters(s);
 	if (!m->n->can_vote)

@@ -219,6 +219,28 @@ static void named_standbys_must_run(void **state)
 	expect_standbys("sdu", HEALTH_AT_RISK, "STANDBY_HOST_DOWN STANDBY_HOST_UNKNOWN");
 }
 
+static void the_export_service_stands_for_the_standbys_of_its_host(void **state)
+{
+	struct host_view h = make_host("{'version':'1','standbys':'','service':false}");
+	const struct host_view *hosts[] = {&h};
+	struct findings l = {0}, notes = {0};
+	char tag[VOLUME_TAG_LEN + 1], text[128];
+
+	assert_int_equal(diagnose_standbys(&l, "v", &h.name, hosts, 1), HEALTH_GOOD);
+	diagnose_host(&l, &notes, &h);
+	assert_false(host_offers_volume(&h, "v"));
+	expect_codes(&l, "SERVICE_NOT_RUNNING");
+
+	volume_tag("v", tag);
+	snprintf(text, sizeof(text), "{'standbys':'','service':true,'unserved':'%s'}", tag);
+	h = make_host(text);
+	l = (struct findings){0};
+	assert_true(host_offers_volume(&h, "w") && !host_offers_volume(&h, "v"));
+	assert_int_equal(diagnose_standbys(&l, "w", &h.name, hosts, 1), HEALTH_GOOD);
+	assert_int_equal(diagnose_standbys(&l, "v", &h.name, hosts, 1), HEALTH_AT_RISK);
+	expect_codes(&l, "STANDBY_NOT_RUNNING");
+}
+
 static void a_volume_without_a_complete_replica_is_not_called_unreachable(void **state)
 {
 	struct findings l = {0};
@@ -238,6 +260,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_responds_outweighs_an_older_report),
 		cmocka_unit_test(a_disk_that_was_dead_at_the_start_stays_dead_between_attempts),
 		cmocka_unit_test(named_standbys_must_run),
+		cmocka_unit_test(the_export_service_stands_for_the_standbys_of_its_host),
 		cmocka_unit_test(a_volume_without_a_complete_replica_is_not_called_unreachable),
 	};
 

@@ -136,12 +136,13 @@ static void servers_come_before_exports_and_leaders_last(void **state)
 	add(&w, "b", "xbdd@b-0", "{}");
 	add(&w, "b", "xbd-metrics", "{'outdated':''}");
 	add(&w, "b", "xbd-etcd", "{'installed':'3.5.16'}");
+	add(&w, "c", "xbd-volumes", "{'outdated':'library'}");
 	add(&w, "c", "xbd-witness@10", "{}");
 	add(&w, "c", "xbd-agent", "{'outdated':'settings'}");
 	assert_int_equal(plan(&w), 0);
 	assert_string_equal(list(&w, w.plan.pending),
 			    "c:xbd-agent b:xbd-etcd a:xbd-etcd b:xbdd@b-0 c:xbd-witness@10 "
-			    "a:xbd-manager b:xbd-standby@v a:xbd-standby@v ");
+			    "a:xbd-manager b:xbd-standby@v c:xbd-volumes a:xbd-standby@v ");
 	assert_int_equal(upgrade_plan_step(&w.plan), 1);
 }
 

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The control socket of the supervisor: see control/query/service.h. */
+#include <errno.h>
+#include <string.h>
+
+#include "control/admin/json.h"
+#include "control/query/service.h"
+#include "serve/service/private.h"
+#include "sys/io/clock.h"
+#include "sys/io/patience.h"
+
+#define WAIT_MS	 3000u /* below the timeout of a request */
+#define LEAVE_MS 200u  /* until a worker has noticed that a client has left */
+
+static json_t *handle_status(void *ctx, const json_t *req)
+{
+	const struct service *s = ctx;
+	json_t *reply = admin_json_head(SERVICE_KIND, SERVICE_NAME,
+					(service_now(s) - s->daemon.start_ns) / NS_MS);
+	json_t *open = json_array(), *yielded = json_array();
+	unsigned offered = 0;
+
+	FOR_OFFERS (o, s) {
+		offered += offer_listens(o);
+		if (o->is_listed && !offer_listens(o) && (o->foreign_ns || o->has_warned))
+			json_array_append_new(yielded, json_string(o->label));
+		if (o->worker)
+			json_array_append_new(open, json_string(o->label));
+	}
+	json_object_update_new(reply, json_pack("{s:i, s:o, s:o}", "offered", (int)offered,
+						"not_offered", yielded, "open", open));
+	return reply;
+}
+
+static bool may_wait(const json_t *req)
+{
+	return (uint64_t)clock_now_ms() < parcel_number(req, "since_ms") + WAIT_MS;
+}
+
+/* Of the volume that the request names, also for a snapshot. NULL: *is_final may be false. */
+static struct offer *find_volume(struct service *s, const json_t *req, bool *is_final)
+{
+	const char *text = get_text(req, "volume");
+	char name[NBD_GREETER_NAME_BYTES];
+	struct offer *o;
+
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(text, "@"), text);
+	o = offer_find(s, name);
+	*is_final = !may_wait(req) || json_is_false(json_object_get(s->offered, name)) ||
+		    (o && (o->foreign_ns || o->has_warned));
+	if (!json_object_get(s->offered, name) && !*is_final)
+		catalog_wake(s->catalog);
+	return o && offer_listens(o) ? o : NULL;
+}
+
+static json_t *handle_find(void *ctx, const json_t *req)
+{
+	bool is_final, is_offered = find_volume(ctx, req, &is_final);
+
+	return is_offered || is_final ? json_pack("{s:b}", "offered", is_offered) : admin_later;
+}
+
+static json_t *handle_open(void *ctx, const json_t *req)
+{
+	bool is_final;
+	struct offer *o = find_volume(ctx, req, &is_final);
+
+	if (!o && !is_final)
+		return admin_later;
+	o = o ? offer_get(ctx, get_text(req, "volume")) : NULL;
+	if (o && !offer_listens(o) && !offer_is_in_use(o) && offer_is_foreign(o))
+		o = NULL;
+	if (o)
+		offer_request_opening(o, false);
+	return json_pack("{s:b}", "offered", o != NULL);
+}
+
+static json_t *handle_yield(void *ctx, const json_t *req)
+{
+	struct service *s = ctx;
+	struct offer *o = offer_get(s, get_text(req, "volume"));
+
+	if (o && offer_is_in_use(o)) {
+		if (!may_wait(req) || o->stayed_ms >= parcel_number(req, "since_ms") + LEAVE_MS)
+			return json_pack("{s:b}", "in_use", true);
+		if (o->worker && (uint64_t)clock_now_ms() >= o->stayed_ms + LEAVE_MS / 4)
+			workers_order_leave(o, "close");
+		return admin_later;
+	}
+	if (o)
+		sockets_yield(o);
+	return json_pack("{s:b}", "in_use", false);
+}
+
+static const struct admin_handler handlers[] = {
+	{"status", handle_status}, {"find", handle_find}, {"open", handle_open},
+	{"yield", handle_yield},   {NULL, NULL},
+};
+
+int service_open_admin(struct service *s)
+{
+	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX] = ADMIN_PATH_LONG;
+	int err = admin_path(path, sizeof(path), s->conf.run_dir, SERVICE_KIND, SERVICE_NAME);
+	unsigned tries = 0;
+
+	if (!err) {
+		do
+			err = admin_open(&s->admin, &s->daemon.loop, path, handlers, s, why,
+					 sizeof(why));
+		while (patience(err, &tries));
+	}
+	return err ? log_failed(err, "control socket", why) : 0;
+}

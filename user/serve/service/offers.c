@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The table of offers, and what each keeps in files. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "control/query/view_plan.h"
+#include "serve/export/worker.h"
+#include "serve/service/private.h"
+#include "sys/config/paths.h"
+#include "sys/io/foreign.h"
+
+#define PROBE_NS (5 * NS_S) /* each probe wakes the other export */
+
+struct offer *offer_find(const struct service *s, const char *name)
+{
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr): the object is a hash table */
+	return (struct offer *)(uintptr_t)json_integer_value(json_object_get(s->by_name, name));
+}
+
+struct offer *offer_get(struct service *s, const char *name)
+{
+	struct offer *o = offer_find(s, name);
+	char why[WORKER_WHY_MAX];
+
+	if (o || worker_check_name(name, why))
+		return o;
+	o = calloc(1, sizeof(*o) + strlen(name) + 1);
+	if (!o || json_object_set_new(s->by_name, name, json_integer((json_int_t)(uintptr_t)o))) {
+		free(o);
+		return NULL;
+	}
+	memcpy(o->name, name, strlen(name) + 1);
+	view_plan_label(name, o->label);
+	o->service = s;
+	o->waiting = (struct waiting){s->conf.run_dir, o->label};
+	list_init(&o->parcels);
+	list_append(&s->offers, &o->link);
+	return o;
+}
+
+void offer_free(struct offer *o)
+{
+	XBD_ASSERT(!offer_is_in_use(o) && !offer_listens(o));
+	waiting_report(&o->waiting, false, NULL);
+	json_object_del(o->service->by_name, o->name);
+	list_remove(&o->link);
+	free(o);
+}
+
+/* Parked writers come first, because the volume must know of them before it opens. */
+void offer_enqueue(struct offer *o, struct parcel *p)
+{
+	if (!p)
+		return;
+	if (list_is_empty(&o->parcels))
+		o->queued_ns = service_now(o->service);
+	if (json_object_get(p->state, "parked"))
+		list_prepend(&o->parcels, &p->link);
+	else
+		list_append(&o->parcels, &p->link);
+	loop_task_wake(&o->service->task);
+}
+
+void offer_request_opening(struct offer *o, bool recovers)
+{
+	if (recovers || list_is_empty(&o->parcels))
+		offer_enqueue(o, parcel_new(json_pack("{s:b}", "recovers", recovers)));
+}
+
+static void name_mark(const struct offer *o, char path[PATH_MAX])
+{
+	snprintf(path, PATH_MAX, "%s/%s.open", o->service->conf.etcd.copy_dir, o->label);
+}
+
+/* Without the mark, the volume only stays left open until its next client comes. */
+void offer_mark_open(const struct offer *o, bool is_open)
+{
+	char path[PATH_MAX];
+	int fd;
+
+	if (strchr(o->name, '@'))
+		return;
+	name_mark(o, path);
+	if (!is_open)
+		(void)unlink(path);
+	else if (!path_make_dir_of(path) &&
+		 (fd = foreign_open(AT_FDCWD, path, O_WRONLY | O_CREAT, 0600)) >= 0)
+		close(fd);
+}
+
+bool offer_is_marked_open(const struct offer *o)
+{
+	char path[PATH_MAX];
+
+	name_mark(o, path);
+	return !access(path, F_OK);
+}
+
+static bool name_control_socket(const struct offer *o, bool is_owner, char path[ADMIN_PATH_MAX])
+{
+	return !admin_path(path, ADMIN_PATH_MAX, o->service->conf.run_dir,
+			   is_owner ? "export" : "standby", o->label);
+}
+
+/* It starts at boot, runs, or waits for its restart. */
+static bool has_unit(const struct offer *o)
+{
+	static const char *const templates[] = {"export", "standby", "csi-export"};
+	static const char *const prefixes[] = {"/etc/systemd/system/multi-user.target.wants/",
+					       "/run/systemd/units/invocation:"};
+	char path[PATH_MAX];
+	struct stat st;
+
+	for (size_t i = 0; i < sizeof(templates) / sizeof(*templates); i++)
+		for (size_t k = 0; k < sizeof(prefixes) / sizeof(*prefixes); k++) {
+			snprintf(path, sizeof(path), "%sxbd-%s@%s.service", prefixes[k],
+				 templates[i], o->name);
+			if (!lstat(path, &st))
+				return true;
+		}
+	return false;
+}
+
+bool offer_is_foreign(struct offer *o)
+{
+	uint64_t now = service_now(o->service);
+	char path[ADMIN_PATH_MAX];
+
+	if (!strcmp(o->service->conf.run_dir, DAEMONS_RUN_DIR) && has_unit(o))
+		return true;
+	for (unsigned is_owner = 0; is_owner < 2; is_owner++) {
+		if (!name_control_socket(o, is_owner, path) || access(path, F_OK))
+			continue;
+		if (now >= o->probe_at && admin_probe(path) != -ECONNREFUSED)
+			o->probe_at = now + PROBE_NS;
+		if (now < o->probe_at)
+			return true;
+	}
+	return false;
+}
+
+void offer_remove_dead_sockets(const struct offer *o)
+{
+	char path[ADMIN_PATH_MAX];
+
+	for (unsigned is_owner = 0; is_owner < 2; is_owner++)
+		if (name_control_socket(o, is_owner, path) && !access(path, F_OK) &&
+		    admin_probe(path) == -ECONNREFUSED)
+			(void)unlink(path);
+}

@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Shared by the files of the supervisor. */
+#ifndef XBD_SERVICE_PRIVATE_H
+#define XBD_SERVICE_PRIVATE_H
+
+#include "control/admin/admin.h"
+#include "control/query/waiting.h"
+#include "serve/export/client_access.h"
+#include "serve/frontend/nbd/greeter.h"
+#include "serve/service/catalog.h"
+#include "serve/service/policy.h"
+#include "sys/io/cpu.h"
+#include "sys/io/daemon.h"
+#include "sys/io/log.h"
+#include "sys/io/loop_request.h"
+#include "sys/io/process.h"
+
+#define SERVICE_WORKERS_MAX 64u
+#define SERVICE_QUEUE_MAX   256u /* connections of a volume that no worker has yet */
+
+enum socket_kind { SOCKET_NBD, SOCKET_VHOST, SOCKET_KINDS };
+
+struct offer_socket {
+	struct offer *offer;
+	struct loop_request *poll; /* NULL = it does not listen */
+	struct unix_file file;
+	int fd;
+	bool is_readable;
+};
+
+/* A volume or a snapshot. Only volumes have sockets. */
+struct offer {
+	struct list_node link;
+	struct service *service;
+	bool is_listed; /* the metadata says that this host offers it */
+
+	struct offer_socket socket[SOCKET_KINDS];
+	uint64_t listen_at;  /* until then it leaves the sockets to another export */
+	uint64_t probe_at;   /* when that export's control socket is tried again */
+	uint64_t foreign_ns; /* when that export was last seen */
+	bool has_warned;
+	unsigned greeters;
+
+	struct list parcels;	       /* for its worker */
+	uint64_t queued_ns;	       /* since when it has some */
+	uint64_t open_at;	       /* after a failure, it is not opened before this time */
+	struct service_worker *worker; /* NULL = it is closed */
+	uint64_t serial;	       /* of the last parcel for that worker */
+	bool is_leaving;	       /* that worker has yet to say whether it closes the volume */
+	uint64_t stayed_ms;	       /* when it last said no */
+	unsigned next_worker;	       /* the number of the one that it moves to; 0 = none */
+	struct crash_record crashes;
+
+	struct waiting waiting;
+	uint64_t refused_until; /* that report stands for a client that may try again */
+	char label[XBD_NAME_MAX + 1];
+	char name[];
+};
+
+struct service_worker {
+	struct program program; /* pid 0 = the slot is free */
+	struct loop_request *poll;
+	int channel;
+	unsigned group;
+	unsigned nvolumes;
+	bool is_leaving; /* it takes no more orders */
+	struct worker_load load;
+	uint64_t heard_ns, used_ns;
+};
+
+struct service {
+	struct daemon daemon;
+	struct loop_tasks tasks;
+	struct loop_task task; /* does all the work */
+	struct loop_calls calls;
+	struct xbd_conf conf;
+	struct client_access access;
+	struct admin *admin;
+
+	struct catalog *catalog;
+	json_t *offered; /* as in the catalog */
+	char catalog_why[META_WHY_MAX];
+	bool is_ready;
+
+	struct list offers;
+	json_t *by_name;
+	struct list greeters;
+	bool are_sockets_stored; /* the service manager has those of now */
+	bool has_store;
+
+	int mailbox[2]; /* it reads the first */
+	struct loop_request *mailbox_poll;
+	struct service_worker worker[SERVICE_WORKERS_MAX];
+	unsigned last_group;
+	uint64_t start_at;   /* of the next worker, after one has failed to start */
+	uint64_t relieve_at; /* the next time that volumes may move */
+	struct cpu_machine cpu_ticks;
+	struct host_cpus cpus;
+	uint64_t cpus_ns;
+};
+
+#define FOR_OFFERS(o, s) LIST_FOR_EACH (struct offer, o, &(s)->offers, link)
+#define FOR_SERVICE_WORKERS(w, s)                                                                  \
+	for (struct service_worker *w = (s)->worker; w < (s)->worker + SERVICE_WORKERS_MAX; w++)   \
+		if (w->program.pid)
+
+static inline uint64_t service_now(const struct service *s)
+{
+	return daemon_now(&s->daemon);
+}
+
+static inline unsigned worker_number(const struct service *s, const struct service_worker *w)
+{
+	return (unsigned)(w - s->worker) + 1;
+}
+
+static inline bool offer_listens(const struct offer *o)
+{
+	return o->socket[SOCKET_NBD].poll;
+}
+
+static inline bool offer_is_in_use(const struct offer *o)
+{
+	return o->worker || o->greeters || !list_is_empty(&o->parcels);
+}
+
+/* offers.c */
+struct offer *offer_find(const struct service *s, const char *name);
+/* Adds it if need be. NULL = out of memory, or no volume or snapshot can have this name. */
+struct offer *offer_get(struct service *s, const char *name);
+/* It must be unused, and must not listen. */
+void offer_free(struct offer *o);
+/* Takes the parcel; NULL is fine. */
+void offer_enqueue(struct offer *o, struct parcel *p);
+/* Without a client. recovers: it may have been left open. */
+void offer_request_opening(struct offer *o, bool recovers);
+/* A file that outlasts a crash of the host says that the volume is open. */
+void offer_mark_open(const struct offer *o, bool is_open);
+bool offer_is_marked_open(const struct offer *o);
+/* While it has no worker: does another export of this host have it, or is one about to? */
+bool offer_is_foreign(struct offer *o);
+/* After a crash of its export. */
+void offer_remove_dead_sockets(const struct offer *o);
+
+/* workers.c */
+/* The common worker runs also without volumes, so that no client waits for its start. */
+void workers_keep_one(struct service *s);
+/* Passes its parcels on, if a worker can take them. */
+void workers_dispatch(struct offer *o);
+/* order: "close" or "move". Its parcels wait until the worker has replied. */
+void workers_order_leave(struct offer *o, const char *order);
+/* Its worker has closed it, or has ended. */
+void workers_unassign(struct offer *o);
+void workers_note_load(struct service *s, struct service_worker *w, const json_t *report);
+/* It parks its connections, and ends. */
+void workers_dismiss(struct service_worker *w);
+/* Dismisses the unused ones, and kills those that hang. */
+void workers_supervise(struct service *s);
+/* Its process has ended, and its news have been read. */
+void workers_bury(struct service *s, struct service_worker *w);
+
+/* reception.c. All take the descriptor or the parcel. */
+void reception_accept(struct offer *o, enum socket_kind kind, int fd);
+/* A worker has not adopted it. */
+void reception_take_back(struct offer *o, struct parcel *p);
+void reception_run(struct service *s);
+/* Turns the handshakes in progress into parcels of their offers. */
+void reception_stop(struct service *s);
+
+/* sockets.c */
+/* Takes over those that the service manager has kept. */
+void sockets_restore(struct service *s);
+void sockets_store(struct service *s);
+/* Listens or stops listening, as the offer's state requires, and accepts. */
+void sockets_run(struct offer *o);
+/* keeps_files: the service manager has the sockets. */
+void sockets_close(struct offer *o, bool keeps_files);
+void sockets_yield(struct offer *o);
+
+/* mailbox.c */
+int mailbox_open(struct service *s);
+void mailbox_read(struct service *s);
+/* The next supervisor gets the parcels of all offers. */
+void mailbox_post_parcels(struct service *s);
+
+/* admin.c. An error is logged. */
+int service_open_admin(struct service *s);
+
+#endif

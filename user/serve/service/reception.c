@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Turns connections into parcels. An NBD client first says whether it wants a snapshot. */
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "serve/service/private.h"
+
+#define REFUSED_NS (5 * NS_S) /* a guest that reconnects by itself has come again by then */
+
+struct greeter {
+	struct list_node link;
+	struct offer *offer; /* of the socket */
+	struct nbd_greeter nbd;
+	struct loop_request *poll;
+	bool is_readable;
+	uint64_t until_ns;
+	json_t *refusal; /* NULL = none */
+};
+
+static bool has_room(const struct offer *o)
+{
+	unsigned n = o->greeters;
+
+	LIST_FOR_EACH (struct parcel, p, &o->parcels, link)
+		n++;
+	if (n >= SERVICE_QUEUE_MAX)
+		log_warn("%s: refused a connection, because %u others wait", o->name, n);
+	return n < SERVICE_QUEUE_MAX;
+}
+
+static void note_readable(void *greeter)
+{
+	struct greeter *g = greeter;
+
+	g->is_readable = true;
+	loop_task_wake(&g->offer->service->task);
+}
+
+static void add_greeter(struct offer *o, const struct nbd_greeter *nbd, json_t *refusal)
+{
+	struct greeter *g = malloc(sizeof(*g));
+	struct service *s = o->service;
+
+	if (g) {
+		*g = (struct greeter){.offer = o, .nbd = *nbd};
+		g->poll = loop_request_poll(&s->daemon.loop, nbd->fd, POLLHUP | POLLERR,
+					    note_readable, g);
+	}
+	if (!g || !g->poll) {
+		close(nbd->fd);
+		free(g);
+		return;
+	}
+	g->until_ns = service_now(s) + s->conf.export.handshake_ms * NS_MS;
+	g->refusal = json_incref(refusal);
+	o->greeters++;
+	list_append(&s->greeters, &g->link);
+}
+
+static void free_greeter(struct greeter *g)
+{
+	loop_request_close(&g->offer->service->daemon.loop, g->poll);
+	close(g->nbd.fd);
+	g->offer->greeters--;
+	json_decref(g->refusal);
+	list_remove(&g->link);
+	free(g);
+}
+
+static void enqueue_connection(struct offer *o, struct parcel *p, json_t *entry)
+{
+	if (json_object_set_new(p->state, "connections", json_pack("[o]", entry)) ||
+	    p->is_incomplete)
+		parcel_free(p);
+	else
+		offer_enqueue(o, p);
+}
+
+static void enqueue_greeter(struct offer *o, const struct greeter *g)
+{
+	struct parcel *p = parcel_new(json_pack("{s:b}", "greeted", true));
+
+	if (p)
+		enqueue_connection(o, p, nbd_greeter_save(&g->nbd, p));
+}
+
+void reception_accept(struct offer *o, enum socket_kind kind, int fd)
+{
+	struct nbd_greeter nbd;
+	struct parcel *p;
+
+	if (!has_room(o) || (kind == SOCKET_NBD && !nbd_greeter_start(&nbd, fd))) {
+		close(fd);
+		return;
+	}
+	if (kind == SOCKET_NBD) {
+		add_greeter(o, &nbd, NULL);
+		return;
+	}
+	p = parcel_new(json_object());
+	if (p)
+		enqueue_connection(o, p,
+				   json_pack("{s:s, s:o}", "protocol", "vhost-user", "socket",
+					     parcel_add_fd(p, fd)));
+	close(fd);
+}
+
+static struct offer *get_volume(struct offer *o)
+{
+	char name[NBD_GREETER_NAME_BYTES];
+
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(o->name, "@"), o->name);
+	return offer_get(o->service, name);
+}
+
+/* Only the handshake of NBD can tell a client why. */
+void reception_take_back(struct offer *o, struct parcel *p)
+{
+	const json_t *entry = json_array_get(json_object_get(p->state, "connections"), 0);
+	json_t *refusal = json_object_get(p->state, "refusal");
+	struct offer *volume = get_volume(o);
+	struct nbd_greeter nbd;
+
+	if (parcel_flag(p->state, "greeted")) {
+		if (volume && nbd_greeter_restore(&nbd, p, entry))
+			add_greeter(volume, &nbd, refusal);
+	} else if (refusal) {
+		o->refused_until = service_now(o->service) + REFUSED_NS;
+		waiting_report(&o->waiting, false, get_text(p->state, "refusal"));
+	} else {
+		offer_enqueue(o, p);
+		return;
+	}
+	parcel_free(p);
+}
+
+static void refuse_greeter(struct greeter *g, const char *text)
+{
+	g->refusal = json_string(text);
+	g->until_ns = g->refusal ? g->until_ns : 0;
+	note_readable(g);
+}
+
+static void route_greeter(struct greeter *g, const char *name)
+{
+	struct offer *o = offer_get(g->offer->service, name);
+
+	if (!o) {
+		refuse_greeter(g, "that is not the name of a snapshot");
+	} else if (o != g->offer && !offer_is_in_use(o) && offer_is_foreign(o)) {
+		refuse_greeter(g, "another export of this host has the snapshot: use its socket");
+	} else {
+		if (o == g->offer || has_room(o))
+			enqueue_greeter(o, g);
+		free_greeter(g);
+	}
+}
+
+static void run_greeter(struct greeter *g)
+{
+	char name[NBD_GREETER_NAME_BYTES];
+	enum nbd_greeting step = NBD_GREETING_WAITS;
+
+	if (service_now(g->offer->service) >= g->until_ns)
+		step = NBD_GREETING_ENDED;
+	else if (g->is_readable)
+		step = nbd_greeter_run(&g->nbd, g->offer->name, json_string_value(g->refusal),
+				       name);
+	g->is_readable = false;
+	if (step == NBD_GREETING_NAMED)
+		route_greeter(g, name);
+	else if (step == NBD_GREETING_ENDED)
+		free_greeter(g);
+}
+
+void reception_run(struct service *s)
+{
+	LIST_FOR_EACH_SAFE (struct greeter, g, &s->greeters, link)
+		run_greeter(g);
+}
+
+void reception_stop(struct service *s)
+{
+	LIST_FOR_EACH_SAFE (struct greeter, g, &s->greeters, link) {
+		enqueue_greeter(g->offer, g);
+		free_greeter(g);
+	}
+}

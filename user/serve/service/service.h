@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The supervisor of the export service. It has the sockets of all volumes that this host offers,
+ * and passes each connection to a worker (serve/export/on_demand.h). See proto/service.md.
+ *
+ * Each file calls only those listed before it:
+ *   policy      sans-I/O: which worker gets a volume, and when there is another
+ *   catalog     follows the metadata
+ *   offers      the table of volumes and snapshots
+ *   workers     their processes, and the orders for them
+ *   reception   new connections, until they name their export
+ *   sockets     listens, unless another export has the volume
+ *   mailbox     the news of workers, also of those before a restart
+ *   admin       the control socket
+ *   service     the process
+ */
+#ifndef XBD_SERVICE_H
+#define XBD_SERVICE_H
+
+#include "sys/config/config.h"
+
+/* Until SIGTERM or SIGINT. An error is logged. */
+int service_run(const struct xbd_conf *conf);
+
+#endif

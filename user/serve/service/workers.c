@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Starts, feeds and buries the workers. */
+#include <errno.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "base/plural.h"
+#include "control/query/service.h"
+#include "serve/export/on_demand.h"
+#include "serve/service/private.h"
+
+#define HUNG_NS	   (30 * NS_S) /* as the watchdog of an export's unit */
+#define UNUSED_NS  (10 * NS_S)
+#define RETRY_NS   NS_S
+#define RELIEF_NS  (30 * NS_S)
+#define BLOCKED_NS (2 * NS_S)
+#define NAME_BYTES 32
+
+static const char *name_worker(const struct service *s, const struct service_worker *w,
+			       char name[NAME_BYTES])
+{
+	snprintf(name, NAME_BYTES, SERVICE_WORKER_PREFIX "%u", worker_number(s, w));
+	return name;
+}
+
+#define WORKER_NAME(s, w) name_worker(s, w, (char[NAME_BYTES]){0})
+
+static void wake_service(void *service)
+{
+	loop_task_wake(&((struct service *)service)->task);
+}
+
+/* It runs this very program, also after an upgrade has replaced the file. */
+static int spawn_worker(struct service *s, struct service_worker *w)
+{
+	const char *const words[] = {"xbd", ON_DEMAND_OPTION, WORKER_NAME(s, w), NULL};
+	int ends[2], err = parcel_open_channel(ends);
+
+	if (err)
+		return err;
+	w->program = (struct program){
+		.words = words, .path = "/proc/self/exe", .in = ends[1], .out = s->mailbox[1]};
+	w->channel = ends[0];
+	err = unix_send(w->channel, &s->conf, sizeof(s->conf), -1) < 0 ? -errno
+								       : program_start(&w->program);
+	w->program.words = NULL;
+	close(ends[1]);
+	if (err)
+		close(w->channel);
+	return err;
+}
+
+/* NULL = not now. */
+static struct service_worker *start_worker(struct service *s, unsigned group)
+{
+	struct service_worker *w = s->worker;
+	uint64_t now = service_now(s);
+	int err;
+
+	while (w < s->worker + SERVICE_WORKERS_MAX && w->program.pid)
+		w++;
+	if (w == s->worker + SERVICE_WORKERS_MAX || now < s->start_at)
+		return NULL;
+	*w = (struct service_worker){.group = group, .heard_ns = now, .used_ns = now};
+	err = spawn_worker(s, w);
+	if (err) {
+		s->start_at = now + RETRY_NS;
+		log_failed(err, "cannot start a worker", NULL);
+		return NULL;
+	}
+	w->poll =
+		loop_request_poll(&s->daemon.loop, w->channel, POLLHUP | POLLERR, wake_service, s);
+	return w;
+}
+
+/* Only one process can have the port of export.listen. */
+static bool allows_one_worker(const struct service *s)
+{
+	struct sockaddr_storage addr;
+
+	return *s->conf.export.listen &&
+	       !text_addr(s->conf.export.listen, 0, &addr, NULL, NULL, 0) &&
+	       ((struct sockaddr_in *)&addr)->sin_port;
+}
+
+struct group {
+	struct service_worker *at[SERVICE_WORKERS_MAX];
+	struct worker_load load[SERVICE_WORKERS_MAX];
+	unsigned n;
+};
+
+static void list_group(struct service *s, unsigned group, struct group *g)
+{
+	g->n = 0;
+	FOR_SERVICE_WORKERS (w, s) {
+		if (w->group != group || w->is_leaving)
+			continue;
+		g->at[g->n] = w;
+		g->load[g->n++] = w->load;
+	}
+}
+
+static struct service_worker *choose_in_group(struct service *s, unsigned group)
+{
+	struct group g;
+	int index;
+
+	list_group(s, group, &g);
+	index = policy_choose_worker(g.load, g.n);
+	if (index >= 0)
+		return g.at[index];
+	FOR_SERVICE_WORKERS (w, s)
+		if (allows_one_worker(s))
+			return NULL;
+	return start_worker(s, group);
+}
+
+void workers_keep_one(struct service *s)
+{
+	(void)choose_in_group(s, 0);
+}
+
+static struct service_worker *choose_worker(const struct offer *o)
+{
+	struct service *s = o->service;
+	struct service_worker *next = o->next_worker ? &s->worker[o->next_worker - 1] : NULL;
+	unsigned group = allows_one_worker(s) ? 0 : policy_find_group(&o->crashes, service_now(s));
+
+	if (next && next->program.pid && !next->is_leaving && next->group == group)
+		return next;
+	return choose_in_group(s, group);
+}
+
+static int send_order(struct offer *o, struct service_worker *w, struct parcel *p,
+		      const char *order)
+{
+	int err = json_object_update_new(p->state,
+					 json_pack("{s:s, s:s, s:I}", "order", order, "volume",
+						   o->name, "serial", (json_int_t)o->serial + 1))
+			  ? -ENOMEM
+			  : parcel_send(w->channel, p);
+
+	w->is_leaving |= err == -EPIPE;
+	return err;
+}
+
+static void assign_offer(struct offer *o, struct service_worker *w)
+{
+	o->worker = w;
+	o->next_worker = 0;
+	w->nvolumes++;
+	offer_mark_open(o, true);
+}
+
+static void report_delay(struct offer *o, bool is_paused)
+{
+	if (service_now(o->service) - o->queued_ns < BLOCKED_NS)
+		return;
+	o->refused_until = 0;
+	waiting_report(
+		&o->waiting, false,
+		is_paused ? "it has crashed its worker repeatedly, and is opened again after a "
+			    "pause: see \"journalctl -u xbd-volumes\""
+			  : "no worker of the export service takes it: see \"journalctl -u "
+			    "xbd-volumes\"");
+}
+
+void workers_dispatch(struct offer *o)
+{
+	uint64_t now = service_now(o->service);
+	bool is_paused = now < policy_find_pause_end(&o->crashes);
+	struct service_worker *w = o->worker;
+
+	if (list_is_empty(&o->parcels) || (!w && now < o->open_at))
+		return;
+	if (!w && !is_paused)
+		w = choose_worker(o);
+	LIST_FOR_EACH_SAFE (struct parcel, p, &o->parcels, link) {
+		if (!w || w->is_leaving || o->is_leaving || send_order(o, w, p, "open")) {
+			report_delay(o, is_paused);
+			return;
+		}
+		waiting_report(&o->waiting, false, NULL); /* the worker reports from now on */
+		o->serial++;
+		parcel_free(p);
+		if (!o->worker)
+			assign_offer(o, w);
+	}
+}
+
+void workers_order_leave(struct offer *o, const char *order)
+{
+	struct parcel *p = o->is_leaving ? NULL : parcel_new(json_object());
+
+	XBD_ASSERT(o->worker);
+	if (p)
+		o->is_leaving = !send_order(o, o->worker, p, order);
+	parcel_free(p);
+}
+
+void workers_unassign(struct offer *o)
+{
+	o->worker->nvolumes--;
+	o->worker->used_ns = service_now(o->service);
+	o->worker = NULL;
+	o->is_leaving = false;
+}
+
+static void measure_cpus(struct service *s)
+{
+	struct cpu_machine before = s->cpu_ticks;
+
+	if (service_now(s) - s->cpus_ns < NS_S / 2)
+		return;
+	s->cpus_ns = service_now(s);
+	s->cpu_ticks = cpu_read_machine();
+	s->cpus = (struct host_cpus){.count = (unsigned)sysconf(_SC_NPROCESSORS_ONLN)};
+	if (s->cpu_ticks.total > before.total)
+		s->cpus.idle_percent =
+			(unsigned)((s->cpu_ticks.idle - before.idle) * 100 * s->cpus.count /
+				   (s->cpu_ticks.total - before.total));
+}
+
+static void move_half(struct service *s, const json_t *active, struct service_worker *from,
+		      struct service_worker *to)
+{
+	log_info("worker %s is busy: moving %zu of its volumes to worker %s", WORKER_NAME(s, from),
+		 json_array_size(active) / 2, WORKER_NAME(s, to));
+	s->relieve_at = service_now(s) + RELIEF_NS;
+	to->used_ns = service_now(s);
+	for (size_t i = 1; i < json_array_size(active); i += 2) {
+		struct offer *o = offer_find(s, json_string_value(json_array_get(active, i)) ?: "");
+
+		if (!o || o->worker != from)
+			continue;
+		o->next_worker = worker_number(s, to);
+		workers_order_leave(o, "move");
+	}
+}
+
+void workers_note_load(struct service *s, struct service_worker *w, const json_t *report)
+{
+	const json_t *active = json_object_get(report, "active");
+	struct service_worker *to = NULL;
+	unsigned busy = 0;
+	struct group g;
+	int index;
+
+	policy_note_load(&w->load, (unsigned)parcel_number(report, "percent"),
+			 (unsigned)json_array_size(active));
+	if (!w->load.busy_reports || w->group || w->is_leaving || allows_one_worker(s))
+		return;
+	measure_cpus(s);
+	list_group(s, 0, &g);
+	while (busy < g.n && g.at[busy] != w)
+		busy++;
+	index = policy_choose_relief(g.load, g.n, busy, s->cpus);
+	if (service_now(s) >= s->relieve_at && index != POLICY_NO_WORKER)
+		to = index == POLICY_NEW_WORKER ? start_worker(s, 0) : g.at[index];
+	if (to)
+		move_half(s, active, w, to);
+}
+
+void workers_dismiss(struct service_worker *w)
+{
+	w->is_leaving = true;
+	(void)shutdown(w->channel, SHUT_WR);
+}
+
+void workers_supervise(struct service *s)
+{
+	uint64_t now = service_now(s);
+	bool has_common = false;
+
+	FOR_SERVICE_WORKERS (w, s) {
+		bool is_first = !w->group && !w->is_leaving && !has_common;
+
+		has_common |= is_first;
+		if (!is_first && !w->is_leaving && !w->nvolumes && now - w->used_ns >= UNUSED_NS)
+			workers_dismiss(w);
+		if (now - w->heard_ns < HUNG_NS)
+			continue;
+		log_warn("worker %s has not responded for %u s: killing it", WORKER_NAME(s, w),
+			 (unsigned)(HUNG_NS / NS_S));
+		w->heard_ns = now;
+		process_signal(w->program.pid, SIGKILL);
+	}
+}
+
+static void note_crash(struct service *s, struct service_worker *w)
+{
+	struct crash_record **records = calloc(w->nvolumes + 1ul, sizeof(struct crash_record *));
+	unsigned n = 0;
+
+	FOR_OFFERS (o, s)
+		if (o->worker == w && records)
+			records[n++] = &o->crashes;
+	policy_note_crash(records, n, service_now(s), &s->last_group);
+	free(records);
+}
+
+static void log_crash(const struct service *s, const struct service_worker *w)
+{
+	if (w->program.signal)
+		log_warn("worker %s was ended by signal %d (%s), with %u volume%s",
+			 WORKER_NAME(s, w), w->program.signal, strsignal(w->program.signal),
+			 w->nvolumes, PLURAL(w->nvolumes));
+	else
+		log_warn("worker %s has exited with status %d, with %u volume%s", WORKER_NAME(s, w),
+			 w->program.status, w->nvolumes, PLURAL(w->nvolumes));
+}
+
+void workers_bury(struct service *s, struct service_worker *w)
+{
+	bool has_failed = w->program.status != 0, is_stopping = s->daemon.stopping;
+	char path[ADMIN_PATH_MAX];
+
+	XBD_ASSERT(!w->program.pid);
+	if (w->poll)
+		loop_request_close(&s->daemon.loop, w->poll);
+	close(w->channel);
+	if (!admin_path(path, sizeof(path), s->conf.run_dir, "worker", WORKER_NAME(s, w)))
+		(void)unlink(path);
+	if (has_failed) {
+		log_crash(s, w);
+		note_crash(s, w);
+	}
+	if (has_failed && !w->nvolumes) /* it may be unable to start */
+		s->start_at = service_now(s) + RETRY_NS / 4;
+	FOR_OFFERS (o, s) {
+		if (o->worker != w)
+			continue;
+		workers_unassign(o);
+		offer_remove_dead_sockets(o);
+		if (!has_failed)
+			offer_mark_open(o, false);
+		else if (!is_stopping)
+			offer_request_opening(o, true);
+		if (has_failed && o->crashes.group && !is_stopping)
+			log_warn("%s was in %u crashes: it is isolated from the other volumes",
+				 o->name, o->crashes.count);
+	}
+}

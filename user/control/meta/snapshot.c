@@ -211,8 +211,9 @@ static int take_cluster(struct meta *m, json_t *records)
 {
 	static const char *const rest[] = {"node/", META_KEY_NETWORKS, META_KEY_SITES,
 					   "again", "cluster",	       NULL};
+	int err = take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records);
 
-	return take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records) ?: take_list(m, rest, records);
+	return err ?: take_list(m, rest, records);
 }
 
 /* In this order, whatever is changed meanwhile, no record is older than the revision, and the nodes

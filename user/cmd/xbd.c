@@ -111,8 +111,7 @@ static int complete(int nwords, char **words)
 	return CMD_OK;
 }
 
-/* What the build, the completion and the export service ask for; not for people. -1 = something
- * else. */
+/* For the build, the completion and the export service; not for people. -1 = something else. */
 static int run_hidden(int argc, char **argv)
 {
 	if (argc == 3 && !strcmp(argv[1], "--man"))

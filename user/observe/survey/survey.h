@@ -75,8 +75,7 @@ void survey_name_nodes(struct survey *s, const struct meta_volume *only);
 /* The names of hosts; "" = not known. address: as in struct volume_view. */
 const char *survey_node_host(const struct survey *s, size_t i);
 const char *survey_name_owner(const struct survey *s, const char *volume, const char *address);
-/* The owner is a host of the roster, and the first client of another one would take the volume
- * over. */
+/* The owner is a host of the roster, and a client on another one would take the volume over. */
 bool survey_is_offered_elsewhere(const struct survey *s, const struct meta_volume *v,
 				 const char *owner_address);
 /* NULL unless this host is in the roster. */

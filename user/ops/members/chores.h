@@ -6,8 +6,8 @@
 #include "ops/members/site.h"
 
 /*
- * Saves the metadata as SITE_BACKUP, and keeps one backup for each hour and each weekday. Then
- * standbys_follow(). Only etcd's leader notes the backup in the metadata.
+ * Calls standbys_follow(), saves the metadata as SITE_BACKUP, and keeps one backup for each hour
+ * and each weekday. Only etcd's leader notes the backup in the metadata.
  */
 int chores_run(struct site *s, bool is_leader);
 

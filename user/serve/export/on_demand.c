@@ -121,6 +121,17 @@ static bool has_vacated(const struct worker_volume *v)
 	return is_serving(v) && daemon_now(&v->worker->daemon) < v->export->vol.handover.away_until;
 }
 
+/* Another snapshot may have its name by now. A device would hang without its export. */
+static bool is_spent(struct worker_volume *v)
+{
+	struct mapped_device d;
+
+	if (!is_serving(v) || !v->export->vol.snapshot || export_look_up_device(v->export, &d))
+		return false;
+	return volume_is_snapshot_deleted(&v->export->vol) ||
+	       (v->demand.had_client && !is_in_use(v));
+}
+
 static void close_quickly(struct worker_volume *v)
 {
 	if (!v->is_stopping)
@@ -157,10 +168,11 @@ static void open_volume(struct link *l, struct parcel *p, const char *name)
 		     true);
 		return;
 	}
-	if (v->is_stopping || (has_vacated(v) && !is_in_use(v)))
+	if (v->is_stopping || (has_vacated(v) && !is_in_use(v)) || is_spent(v))
 		close_quickly(v);
 	v->demand.serial = serial;
 	v->demand.used_ns = now;
+	v->demand.had_client |= json_array_size(json_object_get(p->state, "connections")) > 0;
 	if (parcel_flag(p->state, "recovers"))
 		v->demand.recovers_until_ns = now + RECOVERY_NS;
 	list_append(&v->demand.parcels, &p->link);
@@ -234,7 +246,8 @@ static void close_if_idle(struct worker_volume *v, uint64_t now)
 		return;
 	if (is_in_use(v) || (is_serving(v) && now < v->export->vol.summoned_until))
 		v->demand.used_ns = now;
-	else if (has_vacated(v) || (!is_recovering(v, now) && now - v->demand.used_ns >= LINGER_NS))
+	else if (has_vacated(v) || is_spent(v) ||
+		 (!is_recovering(v, now) && now - v->demand.used_ns >= LINGER_NS))
 		worker_volume_stop(v);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/time.h"
+#include "control/query/view_plan.h"
 #include "serve/export/private.h"
 
 void export_begin_parking(struct export *x, unsigned timeout_ms, bool may_stay)
@@ -28,13 +29,20 @@ bool export_pause(struct export *x, bool is_paused)
 	return is_quiet;
 }
 
+static const struct xbd_uuid *find_uuid(const struct export *x)
+{
+	const struct volume_config *cfg = x->vol.cfg;
+
+	return cfg->snapshot ? &cfg->snapshot->record.snapshot.id : &cfg->uuid;
+}
+
 static json_t *save_handover(struct export *x)
 {
 	struct handover *h = &x->vol.handover;
 	json_t *epochs = json_array();
 	char uuid[XBD_UUID_TEXT];
 
-	xbd_uuid_text(&x->vol.cfg->uuid, uuid);
+	xbd_uuid_text(find_uuid(x), uuid);
 	if (export_is_mapped(x) || volume_is_fenced(&x->vol))
 		blk_mark_all_writers(&x->vol.blk);
 	if (volume_is_fenced(&x->vol))
@@ -76,7 +84,7 @@ static bool is_of_volume(const struct export *x, const json_t *parked)
 {
 	char uuid[XBD_UUID_TEXT];
 
-	xbd_uuid_text(&x->vol.cfg->uuid, uuid);
+	xbd_uuid_text(find_uuid(x), uuid);
 	return !strcmp(get_text(parked, "uuid"), uuid);
 }
 
@@ -115,7 +123,8 @@ static void adopt_parcel(struct export *x, struct parcel *p)
 	bool is_known = p == x->inherited || x->vol.snapshot;
 
 	if (parked && !is_of_volume(x, parked)) {
-		log_warn("closing the connections of another volume that had this name");
+		log_warn(
+			"closing the connections of another volume or snapshot that had this name");
 		return;
 	}
 	FOR_ITEMS (entry, json_object_get(p->state, "connections"))

@@ -23,7 +23,7 @@ struct volume_demand {
 	uint64_t serial; /* of the last one */
 	uint64_t used_ns, recovers_until_ns;
 	uint64_t parts; /* of requests, at the last tick */
-	bool was_open, is_moving;
+	bool was_open, is_moving, had_client;
 };
 
 struct worker {

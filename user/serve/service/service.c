@@ -202,6 +202,8 @@ static int stop_service(struct service *s)
 	admin_close(s->admin);
 	reception_stop(s);
 	mailbox_post_parcels(s);
+	if (s->has_store && !s->are_sockets_stored)
+		sockets_store(s);
 	FOR_OFFERS (o, s)
 		sockets_close(o, s->has_store);
 	if (s->catalog) {

@@ -18,6 +18,7 @@
 #define CHECK_NS	(500 * NS_MS)
 #define ABSENT_NS	NS_S	   /* another export that is gone for less may only restart */
 #define YIELD_NS	(3 * NS_S) /* until the export that has asked has its sockets */
+#define LOOK_NS		(3 * NS_S) /* for files that somebody has removed */
 #define FAILED_NS	(2 * NS_S)
 #define PATH_BYTES	(CONF_PATH_MAX + XBD_NAME_MAX + 8)
 
@@ -157,9 +158,22 @@ static void accept_clients(struct offer *o, enum socket_kind kind)
 	loop_task_wake(&o->service->task);
 }
 
+static void check_files(struct offer *o)
+{
+	o->listen_at = service_now(o->service) + LOOK_NS;
+	for (const struct offer_socket *k = o->socket; k < o->socket + SOCKET_KINDS; k++)
+		if (k->poll && access(k->file.path, F_OK) && errno == ENOENT) {
+			log_warn("%s was removed: creating it again", k->file.path);
+			sockets_close(o, false);
+			o->listen_at = 0;
+		}
+}
+
 /* Clients of an open volume can reconnect, whatever the metadata says by now. */
 void sockets_run(struct offer *o)
 {
+	if (offer_listens(o) && o->is_listed && service_now(o->service) >= o->listen_at)
+		check_files(o);
 	if (!offer_listens(o) && o->is_listed && service_now(o->service) >= o->listen_at)
 		try_to_listen(o);
 	else if (!o->is_listed && !offer_is_in_use(o))

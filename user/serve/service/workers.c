@@ -34,7 +34,8 @@ static void wake_service(void *service)
 	loop_task_wake(&((struct service *)service)->task);
 }
 
-/* It runs this very program, also after an upgrade has replaced the file. */
+/* It runs this very program, also after an upgrade has replaced the file. Its channel may hold
+ * connections at once, so SIGTERM must not end it unprepared. */
 static int spawn_worker(struct service *s, struct service_worker *w)
 {
 	const char *const words[] = {"xbd", ON_DEMAND_OPTION, WORKER_NAME(s, w), NULL};
@@ -42,8 +43,11 @@ static int spawn_worker(struct service *s, struct service_worker *w)
 
 	if (err)
 		return err;
-	w->program = (struct program){
-		.words = words, .path = "/proc/self/exe", .in = ends[1], .out = s->mailbox[1]};
+	w->program = (struct program){.words = words,
+				      .path = "/proc/self/exe",
+				      .in = ends[1],
+				      .out = s->mailbox[1],
+				      .defers_stop = true};
 	w->channel = ends[0];
 	err = unix_send(w->channel, &s->conf, sizeof(s->conf), -1) < 0 ? -errno
 								       : program_start(&w->program);

@@ -129,15 +129,20 @@ static int redirect(posix_spawn_file_actions_t *files, int fd, int to, struct pr
 	return to ? posix_spawn_file_actions_adddup2(files, to, fd) : 0;
 }
 
-static void init_attributes(posix_spawnattr_t *attr, bool has_group)
+static void init_attributes(posix_spawnattr_t *attr, const struct program *p)
 {
 	sigset_t set;
 
 	posix_spawnattr_init(attr);
 	posix_spawnattr_setflags(attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-					       (has_group ? POSIX_SPAWN_SETPGROUP : 0));
+					       (p->has_group ? POSIX_SPAWN_SETPGROUP : 0));
 	sigemptyset(&set);
+	if (p->defers_stop) {
+		sigaddset(&set, SIGTERM);
+		sigaddset(&set, SIGINT);
+	}
 	posix_spawnattr_setsigmask(attr, &set);
+	sigemptyset(&set);
 	sigaddset(&set, SIGCHLD);
 	sigaddset(&set, SIGPIPE);
 	sigaddset(&set, SIGXFSZ);
@@ -152,7 +157,7 @@ int program_start(struct program *p)
 
 	p->status = -1;
 	posix_spawn_file_actions_init(&files);
-	init_attributes(&attr, p->has_group);
+	init_attributes(&attr, p);
 	err = redirect(&files, STDOUT_FILENO, p->out, &p->output);
 	err = err ?: redirect(&files, STDERR_FILENO, p->errors, &p->error_output);
 	err = err ?: redirect(&files, STDIN_FILENO, p->in, NULL);

@@ -26,6 +26,7 @@ struct program {
 	const char *path;	  /* optional: the file to run instead */
 	int in, out, errors;	  /* descriptors; 0 = that of this process */
 	bool has_group;		  /* a process group of its own, which is killed with it */
+	bool defers_stop; /* it is a daemon, which reads an early SIGTERM once it is ready */
 
 	pid_t pid;  /* 0 = it does not run */
 	int status; /* its exit status; -1 = none: it was killed, or SIGCHLD is ignored */

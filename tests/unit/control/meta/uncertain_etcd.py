@@ -49,6 +49,8 @@ class Keys:
             field = "lease" if "lease" in compare else "mod_revision"
             return next((pair[field] for pair in self.range(compare)["kvs"]), "0") == compare[field]
 
+        if "compare" not in request:
+            return {"responses": [{"response_range": self.range(r["request_range"])} for r in request["success"]]}
         if not all(holds(c) for c in request["compare"]):
             return {"responses": [{"response_range": self.range(r["request_range"])} for r in request["failure"]]}
         self.revision += 1

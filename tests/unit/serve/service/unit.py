@@ -18,10 +18,15 @@ notify.bind(f"\0xbd-unit-{os.getpid()}")
 
 
 def start():
+    ready, closed_by_exec = os.pipe()
     pid = os.fork()
     if pid:
+        os.close(closed_by_exec)
+        os.read(ready, 1)
+        os.close(ready)
         return pid
     os.setpgid(0, 0)
+    fcntl.fcntl(closed_by_exec, fcntl.F_DUPFD_CLOEXEC, 100)
     copies = [fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, 100) for fd in store.values()]
     for i, fd in enumerate(copies):
         os.dup2(fd, FIRST_FD + i)

@@ -82,7 +82,8 @@ class Member(http.server.BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def do_POST(self):
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        body = self.rfile.read(int(self.headers["Content-Length"])).decode()
+        request = json.JSONDecoder().raw_decode(body)[0]  # a watch has one for each range
         reply = self.server.serve(self.path.split("/")[-1], request)
         if not reply:
             self.close_connection = True

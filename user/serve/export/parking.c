@@ -74,7 +74,7 @@ void export_park(struct export *x, bool is_quiet)
 	FOR_FRONTENDS (f, x)
 		if (p && f->ops->park)
 			f->ops->park(f->state, p, entries);
-	if (json_array_size(entries))
+	if (p && json_array_size(entries))
 		list_prepend(x->args->parcels, &p->link);
 	else
 		parcel_free(p);

@@ -156,7 +156,7 @@ static int follow_metadata(struct catalog *c)
 	err = meta_is_remote(c->meta) ? read_etcd(c, news) : read_all(c, c->meta);
 	if (err)
 		return err;
-	c->owed = c->why[0] = 0;
+	c->why[0] = 0;
 	if (meta_is_remote(c->meta))
 		(void)meta_last_copy_save_all(c->common, c->texts, &c->conf, c->why,
 					      sizeof(c->why));

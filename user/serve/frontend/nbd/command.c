@@ -87,6 +87,10 @@ static uint32_t check_command(struct nbd_conn *c, struct nbd_command *cmd, const
 	if (h->type != NBD_CMD_CACHE)
 		cmd->begin_ns = blk_now(c->env->blk);
 	err = blk_check(c->channel, &cmd->req);
+	if (err == -ERANGE && !c->structured) { /* "xbd map" resizes the kernel's client in place */
+		(void)blk_channel_resize(c->channel);
+		err = blk_check(c->channel, &cmd->req);
+	}
 	if (err == -EROFS) {
 		NBD_COUNT(c, e_read_only);
 		return NBD_EPERM;

@@ -228,6 +228,7 @@ static const struct cmd_opt opts_volume_clone[] = {
 	OPTION("nodes", "NODE,...", OPT_TEXT, "place replicas only on these nodes"),
 	FLAG("export", "export the volume on this host, now and at every boot"),
 	OPTS_QUORUM,
+	FLAG("reserve", "reserve the clone's size in the stores, as for a volume that is not thin"),
 	FLAG("keep-owner", "as for xbd snapshot create, for the parent"),
 	{NULL},
 };

@@ -59,6 +59,7 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 		.nodes = cmd_opt(line, "nodes"),
 		.witness = cmd_opt(line, "witness"),
 		.thin = cmd_opt(line, "thin"),
+		.reserves = cmd_opt(line, "reserve"),
 		.encrypted = cmd_opt(line, "encrypt"),
 		.may_exist = unit_option,
 		.keeps_owner = cmd_opt(line, "keep-owner"),

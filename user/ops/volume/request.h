@@ -15,6 +15,7 @@ struct volume_request {
 	bool thin, encrypted;
 	bool may_exist;	  /* an equal volume is kept, as the caller has more to do with it */
 	bool for_stream;  /* it gets a book but no key, and sector_size has no default */
+	bool reserves;	  /* a clone is not thin */
 	bool keeps_owner; /* of a clone's parent */
 	/* For addresses in `nodes`: called once name, parent and key of v are accepted. */
 	int (*register_nodes)(struct cluster *cl, const struct volume_request *r,

@@ -282,6 +282,24 @@ static int check_witness_option(struct cli *c, uint32_t count)
 	return 0;
 }
 
+static int check_label(struct cli *c, const char *label)
+{
+	char clean[INTENT_WHY_MAX];
+
+	if (!label || !strcmp(label, text_copy_sanitized(clean, sizeof(clean), label)))
+		return 0;
+	return cli_usage(c, "--label: must be one line of UTF-8, of at most %d bytes",
+			 INTENT_WHY_MAX - 1);
+}
+
+static int set_label(struct cli *c, const char *volume, const char *label)
+{
+	if (cli_result(c, volume_set_label(&c->cluster, volume, strcmp(label, "-") ? label : "")))
+		return CMD_FAILED;
+	cli_print(c, "volume %s: label: %s\n", volume, label);
+	return 0;
+}
+
 int cmd_volume_set(struct cli *c)
 {
 	uint32_t count = (uint32_t)cmd_opt_number(&c->line, "replicas", 0), old = 0;
@@ -290,17 +308,18 @@ int cmd_volume_set(struct cli *c)
 	struct rate_limits l = {.iops = (uint32_t)cmd_opt_number(&c->line, "max-iops", UINT32_MAX),
 				.bandwidth = cmd_opt_size(&c->line, "max-bandwidth", UINT64_MAX),
 				.burst_s = (uint32_t)cmd_opt_number(&c->line, "burst", UINT32_MAX)};
+	const char *label = cmd_opt(&c->line, "label");
 	char witness[XBD_NAME_MAX + 1] = "";
 
-	if (check_witness_option(c, count))
+	if (check_witness_option(c, count) || check_label(c, label))
 		return CMD_USAGE;
 	if (!count && cmd_opt(&c->line, "limit"))
 		return cli_usage(c,
 				 "--limit caps the copying for --replicas; to limit clients, use "
 				 "--max-iops or --max-bandwidth");
-	if (!count && !has_limits && !cmd_opt(&c->line, "witness"))
-		return cli_usage(
-			c, "specify --replicas, --witness, --max-iops, --max-bandwidth or --burst");
+	if (!count && !has_limits && !label && !cmd_opt(&c->line, "witness"))
+		return cli_usage(c, "specify --replicas, --witness, --max-iops, --max-bandwidth, "
+				    "--burst or --label");
 	if (bandwidth && l.bandwidth &&
 	    (l.bandwidth < RATE_BANDWIDTH_MIN || l.bandwidth > RATE_BANDWIDTH_MAX))
 		return cli_usage(c, "--max-bandwidth: must be 128K to 1T bytes per second, such as "
@@ -313,7 +332,7 @@ int cmd_volume_set(struct cli *c)
 		return CMD_FAILED;
 	if (has_limits)
 		cli_print(c, "volume %s: limits: %s\n", name, LIMITS_TEXT(&l));
-	if (await_layout(c, name, count, old, witness))
+	if ((label && set_label(c, name, label)) || await_layout(c, name, count, old, witness))
 		return CMD_FAILED;
 	return cli_pack(c, "{s:s, s:s*, s:o*, s:o*, s:o*}", "name", name, "witness",
 			*witness ? witness : NULL, "limits", has_limits ? limits_json(&l) : NULL,

@@ -151,6 +151,7 @@ static const struct cmd_opt opts_volume_set[] = {
 	OPTION("burst", "SECONDS", OPT_SECONDS,
 	       "seconds of unused rate that clients can save and use at once; default: 0",
 	       .max = RATE_BURST_MAX_S),
+	OPTION("label", "TEXT", OPT_TEXT, "what uses the volume, for status and metrics; - = none"),
 	{NULL},
 };
 

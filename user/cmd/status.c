@@ -99,10 +99,11 @@ static json_t *cluster_json(const struct survey *s)
 			  (json_int_t)live->info.shards, "host", survey_node_host(s, i));
 	}
 	FOR_EACH (v, s->volumes)
-		PACK_ITEM(volumes, "{s:s, s:I, s:i, s:s, s:s, s:i, s:s, s:s}", "name", v->name,
-			  "size", (json_int_t)v->size, "replicas", (int)v->replicas, "state",
-			  volume_state_words[v->state], "health", health_words[v->health], "copies",
-			  (int)v->complete, "owner", v->owner, "owner_host", v->owner_host);
+		PACK_ITEM(volumes, "{s:s, s:I, s:i, s:s, s:s, s:i, s:s, s:s, s:s*}", "name",
+			  v->name, "size", (json_int_t)v->size, "replicas", (int)v->replicas,
+			  "state", volume_state_words[v->state], "health", health_words[v->health],
+			  "copies", (int)v->complete, "owner", v->owner, "owner_host",
+			  v->owner_host, "label", *v->label ? v->label : NULL);
 	return json_pack("{s:o, s:o}", "nodes", nodes, "volumes", volumes);
 }
 

@@ -217,6 +217,16 @@ static void print_members(const struct etcd_members *all)
 	out_print_apart(o);
 }
 
+static void print_labels(const struct survey *s)
+{
+	struct out *o = OUT_NEW("VOLUME", "HEALTH", "LABEL");
+
+	FOR_EACH (v, s->volumes)
+		if (*v->label)
+			OUT_ROW(o, v->name, health_words[v->health], v->label);
+	out_print_apart(o);
+}
+
 void status_print_tables(const struct survey *s)
 {
 	struct out *exports = OUT_NEW("EXPORT", "STATE", ">EPOCH", ">SIZE", ">CLIENTS", "MODE",
@@ -239,6 +249,7 @@ void status_print_tables(const struct survey *s)
 		if (!reports_find(&s->daemons, "node", s->nodes.node[i].name))
 			remote_node_row(nodes, s, i);
 	out_print_apart(exports);
+	print_labels(s);
 	out_print_apart(nodes);
 	out_print_apart(mirrors_table(&s->mirrors));
 	print_hosts(&s->hosts);

@@ -284,6 +284,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		printf("state       %s, %s: %u of %u replica%s in sync\n",
 		       health_words[live->health], volume_state_words[live->state], live->complete,
 		       v->replicas, PLURAL(v->replicas));
+	if (live && *live->label)
+		printf("label       %s\n", live->label);
 	if (live && (*live->owner_host || *live->owner))
 		printf("owner       %s\n", *live->owner_host ? live->owner_host : live->owner);
 	printf("size        %s (%llu bytes)%s\n", SIZE_TEXT(v->size),
@@ -327,9 +329,11 @@ static json_t *info_json(const struct meta_volume *v, const struct survey *s,
 	json_t *o = volume_json(v);
 
 	if (live)
-		PACK_INTO(o, "{s:s, s:s, s:i, s:s, s:s}", "state", volume_state_words[live->state],
-			  "health", health_words[live->health], "copies", (int)live->complete,
-			  "owner", live->owner, "owner_host", live->owner_host);
+		PACK_INTO(o, "{s:s, s:s, s:i, s:s, s:s, s:s*, s:b}", "state",
+			  volume_state_words[live->state], "health", health_words[live->health],
+			  "copies", (int)live->complete, "owner", live->owner, "owner_host",
+			  live->owner_host, "label", *live->label ? live->label : NULL, "reachable",
+			  live->is_reachable);
 	PACK_INTO(o, "{s:o, s:o, s:o}", "used", number_json(live ? live->used : -1), "warnings",
 		  findings_json(&s->findings), "origin", origin_json(all, v));
 	return o;

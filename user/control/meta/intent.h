@@ -25,6 +25,7 @@
 	X(MIRROR, "mirror")   /* a mirror whose last round has failed */                           \
 	X(ASKED, "asked")     /* a mirror whose other site was asked after a boot */               \
 	X(UNFIT, "unfit")     /* a mirror, and its round for which the other site lacks space */   \
+	X(LABEL, "label")     /* a volume */                                                       \
 	X(RETENTION, "retention")     /* a volume with schedules */                                \
 	X(MAINTENANCE, "maintenance") /* a store */                                                \
 	X(DOWN, "down")		      /* a store that the manager waits for */                     \
@@ -103,6 +104,9 @@ struct meta_intent {
 		struct {
 			char why[INTENT_WHY_MAX];
 		} mirror;
+		struct {
+			char text[INTENT_WHY_MAX];
+		} label;
 		struct {
 			uint64_t digest; /* schedule_digest() as last set */
 		} retention;

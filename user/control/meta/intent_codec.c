@@ -61,6 +61,9 @@ static void store_fields(const struct meta_intent *i, struct stored *s)
 	case INTENT_MIRROR:
 		COPY_TEXT(s->text, i->mirror.why);
 		break;
+	case INTENT_LABEL:
+		COPY_TEXT(s->text, i->label.text);
+		break;
 	case INTENT_ASKED:
 		s->number = i->asked.generation;
 		snprintf(s->target, sizeof(s->target), "%" PRIu64, i->asked.time_ms);
@@ -146,6 +149,9 @@ static void load_fields(const struct stored *s, struct meta_intent *i)
 		break;
 	case INTENT_MIRROR:
 		COPY_TEXT(i->mirror.why, s->text);
+		break;
+	case INTENT_LABEL:
+		COPY_TEXT(i->label.text, s->text);
 		break;
 	case INTENT_ASKED:
 		i->asked.generation = s->number;

@@ -100,6 +100,8 @@ struct volume_view {
 	int64_t used;			   /* bytes with data in one replica; -1 = not known */
 	unsigned replicas, complete;	   /* in the worst shard */
 	char owner_host[XBD_NAME_MAX + 1]; /* in a managed cluster; "" = none, or not known */
+	char label[320];
+	bool is_reachable; /* by the nodes, which an idle export does not notice losing */
 	/* From the nodes, unless VOLUME_HERE: */
 	unsigned remaining; /* replicas after disks were declared lost; 0 = none were */
 	uint32_t epoch;	    /* the highest */

@@ -95,6 +95,20 @@ static void label_mirror(struct labels *l, const json_t *o)
 	labels_add(l, l, "role", get_text(o, "role"));
 }
 
+static void print_labels(FILE *f, const json_t *volumes)
+{
+	struct labels l;
+	struct family m;
+
+	family_begin(&m, f, "gauge", "volume_label", "1 for each volume that has a label");
+	FOR_ITEMS (v, volumes) {
+		labels_add(&l, NULL, "volume", get_text(v, "name"));
+		labels_add(&l, &l, "label", get_text(v, "label"));
+		if (*get_text(v, "label"))
+			family_sample(&m, "", &l, 1);
+	}
+}
+
 void metrics_print_cluster(FILE *f, const json_t *status)
 {
 	static const struct gauge etcd[] = {
@@ -121,6 +135,7 @@ void metrics_print_cluster(FILE *f, const json_t *status)
 
 	print_health(f, status);
 	print_findings(f, json_object_get(status, "warnings"));
+	print_labels(f, json_object_get(json_object_get(status, "cluster"), "volumes"));
 	print_gauges(f, etcd, server);
 	print_list(f, members, json_object_get(server, "members"), label_member);
 	print_gauges(f, manager, json_object_get(status, "manager"));

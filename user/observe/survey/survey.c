@@ -243,17 +243,27 @@ static bool check_damage(struct survey *s, const struct copies *c)
 	return true;
 }
 
+static bool is_reachable(const struct survey *s, const struct copies *c, struct volume_view view)
+{
+	view_copies(s, c, &view);
+	return view.state != VOLUME_UNREACHABLE && view.state != VOLUME_UNKNOWN;
+}
+
 /* An export of this host knows more than the nodes do. */
 static void add_volume(struct survey *s, const struct copies *c, const struct meta_intents *intents)
 {
 	const struct meta_volume *v = c->v;
 	const struct meta_intent *deletion = meta_intents_find(intents, INTENT_DELETE, &v->uuid);
 	const struct meta_intent *silent = meta_intents_find(intents, INTENT_SILENT, &v->uuid);
+	const struct meta_intent *label = meta_intents_find(intents, INTENT_LABEL, &v->uuid);
 	const struct report *r = reports_find(&s->daemons, "export", v->name);
 	struct volume_view view = {
 		.size = v->size, .replicas = v->replicas, .complete = v->replicas};
 
 	memcpy(view.name, v->name, sizeof(view.name));
+	view.is_reachable = is_reachable(s, c, view);
+	if (label && !meta_is_hidden(v))
+		text_copy_sanitized(view.label, sizeof(view.label), label->label.text);
 	view.used = copies_used_in_all(c) < 0 ? -1 : copies_used_in_all(c) * XBD_BLOCK_SIZE;
 	if (c->has_unlisted_book &&
 	    volume_check_record(s->cl, &s->nodes, v->name) == -ERR_METADATA_OUTDATED) {

@@ -293,8 +293,27 @@ int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *
 
 	err = err ?: commit_edit_volume(&base, name, replace_limits, limits);
 	if (!err)
-		(void)notify_export(cl, name);
+		(void)notify_export(cl, "export", name);
 	return op_end(&op, err);
+}
+
+int volume_set_label(struct cluster *cl, const char *name, const char *label)
+{
+	struct op op;
+	int err = op_begin(&op, cl, name, 0);
+	struct meta_intent i = intent_for(&op, INTENT_LABEL);
+	struct commit c = {.cl = cl};
+
+	XBD_ASSERT(strlen(label) < sizeof(i.label.text));
+	if (err)
+		return op_end(&op, err);
+	snprintf(i.label.text, sizeof(i.label.text), "%s", label);
+	commit_expect_volume(&c, &op.v);
+	if (*label)
+		commit_set_intent(&c, &i);
+	else
+		commit_clear_intent(&c, INTENT_LABEL, &op.v.uuid);
+	return op_end(&op, commit_apply(&c));
 }
 
 struct standby_change {

@@ -130,7 +130,7 @@ static int retire_shards(struct op *op)
 static int delete_record(struct op *op, const struct copies *replicas)
 {
 	static const enum intent_kind ended[] = {INTENT_DELETE, INTENT_SILENT, INTENT_RETENTION,
-						 INTENT_SPACE};
+						 INTENT_SPACE, INTENT_LABEL};
 	const struct meta_intent purge = intent_for(op, INTENT_PURGE);
 	struct commit c = op_commit(op);
 	int err;

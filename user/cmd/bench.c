@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "control/query/service.h"
 #include "control/query/take_over.h"
 #include "cmd/bench.h"
 #include "serve/lib/internal.h"
@@ -123,6 +124,7 @@ static int check_free(struct cli *c, const char *name)
 	struct meta_volume v;
 	int err = cluster_get_volume(&c->cluster, name, &v);
 
+	err = err ?: service_yield(&c->cluster, name);
 	if (!err && (err = take_over_query(&c->cluster, &v, OPENER_MAINTENANCE)))
 		cluster_fail(&c->cluster, err,
 			     "%s; --force takes the volume over and runs the benchmark",

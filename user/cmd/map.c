@@ -93,16 +93,16 @@ static int query_export_or_standby(struct cli *c, struct daemon_status **status,
 	return -ENOMEM;
 }
 
-/* The owner of the control socket, which a handover renames. -1 = there is none. */
-static uid_t find_export_user(struct cli *c)
+/* Of the export or the standby: a handover renames it. Returns its owner, or -1 if it is missing.
+ */
+static uid_t find_control_socket(struct cli *c, char path[ADMIN_PATH_MAX])
 {
-	char path[ADMIN_PATH_MAX];
 	struct stat st;
 
-	for (unsigned i = 0; i < 4; i++)
-		if (!admin_path(path, sizeof(path), c->conf.run_dir, i % 2 ? "standby" : "export",
+	for (unsigned i = 0; i < 5; i++)
+		if (!admin_path(path, ADMIN_PATH_MAX, c->conf.run_dir, i % 2 ? "standby" : "export",
 				c->line.arg[0]) &&
-		    !lstat(path, &st) && S_ISSOCK(st.st_mode))
+		    !lstat(path, &st) && S_ISSOCK(st.st_mode) && admin_probe(path) != -ECONNREFUSED)
 			return st.st_uid;
 	return (uid_t)-1;
 }
@@ -134,7 +134,7 @@ static int find_source(struct cli *c, bool is_shared, struct device_source *s,
 			volume, volume);
 	if (err)
 		return cli_error(c, err, "export of volume %s: %s", volume, c->cluster.why);
-	*s = (struct device_source){.user = find_export_user(c),
+	*s = (struct device_source){.user = find_control_socket(c, (char[ADMIN_PATH_MAX]){0}),
 				    .volume = volume,
 				    .export_name = (*status)->export_name,
 				    .backend = (*status)->backend,
@@ -167,13 +167,15 @@ static int find_source(struct cli *c, bool is_shared, struct device_source *s,
 /* Takes the reference to `request`. fd may be NULL. */
 static int control_export(struct cli *c, json_t *request, const int *fd, char *why)
 {
-	char path[ADMIN_PATH_MAX];
-	struct admin_question q = {.path = path, .request = request, .fd = fd};
+	char path[ADMIN_PATH_MAX] = "";
+	struct admin_question q = {.path = path, .request = request, .fd = fd, .err = -ENOENT};
 
-	q.err = admin_path(path, sizeof(path), c->conf.run_dir, "export", c->line.arg[0]);
 	json_object_set_new(request, "cmd", json_string("frontend"));
-	if (!q.err)
+	for (unsigned i = 0; i < 2 && q.err == -ENOENT; i++) {
+		(void)find_control_socket(c, path);
+		q.err = 0;
 		admin_ask(&q, 1, ADMIN_CALL_TIMEOUT_MS);
+	}
 	json_decref(request);
 	json_decref(q.answer);
 	return q.err ? text_why(why, DEVICE_WHY_MAX, q.err, "%s", q.why) : 0;
@@ -197,7 +199,7 @@ static int is_attached(void *ctx)
 {
 	struct cli *c = ctx;
 	struct daemon_status *status;
-	const char *state = export_query(&c->cluster, c->line.arg[0], &status) ? "" : status->ublk;
+	const char *state = query_export_or_standby(c, &status, &(bool){0}) ? "" : status->ublk;
 	int attached = strcmp(state, "aborted") ? !strcmp(state, "attached") : -ECANCELED;
 
 	status_free(status);
@@ -206,11 +208,9 @@ static int is_attached(void *ctx)
 
 static int get_export_pid(void *ctx)
 {
-	struct cli *c = ctx;
 	char path[ADMIN_PATH_MAX];
-	int err = admin_path(path, sizeof(path), c->conf.run_dir, "export", c->line.arg[0]);
 
-	return err ?: admin_pid(path);
+	return find_control_socket(ctx, path) == (uid_t)-1 ? -ENOENT : admin_pid(path);
 }
 
 static struct device_request make_request(struct cli *c)
@@ -242,7 +242,7 @@ void map_grow(struct cli *c)
 		return;
 	if (geteuid())
 		cli_note("run \"xbd map %s\" as root to resize /dev/%s", d.volume, d.name);
-	else if (!find_source(c, false, &s, &status))
+	else if (!find_source(c, d.is_shared, &s, &status))
 		(void)connect_device(c, &s, make_request(c));
 	status_free(status);
 }
@@ -268,7 +268,8 @@ static int map_volume(struct cli *c, const struct device_source *s, uint32_t sec
 	struct device_request r = make_request(c);
 
 	r.read_only = cmd_opt(&c->line, "read-only");
-	r.is_shared = cmd_opt(&c->line, "shared");
+	r.is_for_guest = cmd_opt(&c->line, "guest");
+	r.is_shared = r.is_for_guest || cmd_opt(&c->line, "shared");
 	r.sector_size = sector_size;
 	return connect_device(c, s, r) ?: print_device(c);
 }
@@ -281,7 +282,8 @@ static int map_shared(struct cli *c, struct device_source s, const struct daemon
 	struct mapped_device d;
 	uint64_t line;
 
-	if (!json_object_get(status->json, "shares_devices"))
+	if (!json_object_get(status->json,
+			     cmd_opt(&c->line, "guest") ? "keeps_device" : "shares_devices"))
 		return cli_error(c, -EOPNOTSUPP,
 				 "the export of volume %s runs an older version: restart it",
 				 s.volume);
@@ -292,9 +294,9 @@ static int map_shared(struct cli *c, struct device_source s, const struct daemon
 				 s.volume, s.volume);
 	if (device_list(s.volume, &d, 1)) {
 		/* Only an owner knows whether the device may have a new connection. */
-		if (!s.is_standby)
+		if (!s.is_standby || daemon_true(status->json, "keeps_device"))
 			return map_volume(c, &s, sector_size);
-		if (d.is_shared && !status->nbd_detached)
+		if (d.is_shared && !d.is_ublk && !status->nbd_detached)
 			return print_device(c);
 		return cli_error(
 			c, -EAGAIN,
@@ -351,7 +353,8 @@ static int check_name(struct cli *c, const char *text)
 /* --again is for systemd: it does what an export without root cannot do for its device. */
 int cmd_map(struct cli *c)
 {
-	bool again = cmd_opt(&c->line, "again"), is_shared = !again && cmd_opt(&c->line, "shared");
+	bool again = cmd_opt(&c->line, "again"), is_for_guest = cmd_opt(&c->line, "guest");
+	bool is_shared = !again && (is_for_guest || cmd_opt(&c->line, "shared"));
 	struct device_source s = {0};
 	struct mapped_device d;
 	struct daemon_status *status = NULL;
@@ -365,12 +368,24 @@ int cmd_map(struct cli *c)
 		return CMD_FAILED;
 	if (cli_read_sector_size(c, &sector_size))
 		return CMD_USAGE;
+	if (cmd_opt(&c->line, "take-over") && (again || is_shared || cmd_opt(&c->line, "wait")))
+		return cli_usage(c, "--take-over excludes --again, --guest, --shared and --wait");
+	if (is_for_guest && !device_list(c->line.arg[0], &d, 1) && !device_prefers_ublk(&c->conf))
+		return cli_error(
+			c, -ERR_UNSAFE,
+			"--guest needs ublk, which is not safe on this kernel, or is not the "
+			"chosen driver: use --shared, or the volume's socket");
 	if (!again && !cmd_opt(&c->line, "wait") && map_open_in_service(c, is_shared))
 		return CMD_FAILED;
 	is_stale = cmd_opt(&c->line, "wait") && map_wait(c, again);
 	if (again && !device_list(c->line.arg[0], &d, 1))
 		return CMD_OK;
-	err = again && is_stale ? 0 : find_source(c, is_shared, &s, &status);
+	err = again && is_stale
+		      ? 0
+		      : find_source(c, again ? d.is_shared && d.is_ublk : is_shared, &s, &status);
+	if (!err && again && s.is_standby && !daemon_true(status->json, "keeps_device"))
+		err = cli_error(c, -EAGAIN, "/dev/%s waits until this host owns volume %s again",
+				d.name, d.volume);
 	if (!err && again && (is_stale || (s.backend && strcmp(d.backend, s.backend)))) {
 		cli_note("another host has used volume %s since /dev/%s was connected: "
 			 "unmapping the device",

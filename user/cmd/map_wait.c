@@ -63,6 +63,14 @@ static bool is_owned_elsewhere(struct cli *c)
 	return is_owned;
 }
 
+static bool standby_keeps_device(struct cli *c)
+{
+	json_auto_t *reply = NULL;
+
+	return !daemon_call(&c->cluster, "standby", c->line.arg[0], "status", &reply) &&
+	       daemon_true(reply, "keeps_device");
+}
+
 bool map_wait(struct cli *c, bool again)
 {
 	char reported[CLUSTER_WHY_MAX] = "";
@@ -82,7 +90,7 @@ bool map_wait(struct cli *c, bool again)
 		if (!is_mapped && ms > LAST_POLL_MS / 2 && is_owned_elsewhere(c))
 			not_before = clock_now_ms() + RESTART_MS;
 		if ((is_ready && clock_now_ms() >= not_before) || err == -EACCES ||
-		    (again && !is_mapped))
+		    (again && (!is_mapped || standby_keeps_device(c))))
 			break;
 		(void)service_open(&c->cluster, c->line.arg[0]);
 		is_stale = poll_standby(c, is_mapped);
@@ -110,10 +118,16 @@ int map_open_in_service(struct cli *c, bool is_shared)
 {
 	const char *volume = c->line.arg[0];
 	struct deadline d = {OPEN_MS, FIRST_POLL_MS};
+	const struct service_demand demand = {volume, clock_now_ms(),
+					      cmd_opt(&c->line, "take-over")};
 	struct waiting_list exports;
 
 	do {
-		if (!service_open(&c->cluster, volume) || is_open_here(c, is_shared))
+		int is_offered = service_demand(&c->cluster, &demand);
+
+		if (is_offered < 0)
+			return cli_result(c, is_offered);
+		if (!is_offered || is_open_here(c, is_shared))
 			return CMD_OK;
 		(void)poll_standby(c, is_shared);
 	} while (!cluster_wait(&c->cluster, &d));

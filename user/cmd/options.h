@@ -357,6 +357,8 @@ static const struct cmd_opt opts_map[] = {
 	SETTING("driver", "auto|ublk|nbd", "export.map_driver",
 		"kernel driver for a new device; default: ublk where it is safe, else nbd"),
 	FLAG("shared", "let the volume follow its clients between hosts, as live migration needs"),
+	FLAG("guest", "as --shared, but with ublk; the host does not look at the device's content"),
+	FLAG("take-over", "with the export service: fence a host that has the volume"),
 	FLAG("again", "only reconnect an existing device to a restarted export; do not create one"),
 	FLAG("wait", "wait until this host serves the volume; a standby gets it if its owner does "
 		     "not use it"),

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "cmd/map.h"
 #include "serve/device/device.h"
 
@@ -60,7 +61,8 @@ static int collect(struct cli *c, struct reports *before, struct survey *s)
 	survey_all(s, name, c->line.config);
 	diagnose_resync_rates(&s->findings, before, &s->daemons);
 	return check_query(c, err, name,
-			   s->daemons.n || s->waiting.n || device_list(name, NULL, 0));
+			   s->daemons.n || s->waiting.n || device_list(name, NULL, 0) ||
+				   (name && service_offers(&c->cluster, name)));
 }
 
 json_t *status_reply_json(const struct report *r)
@@ -143,6 +145,20 @@ json_t *status_json(const struct survey *s)
 			 hosts_json(&s->hosts, &s->volumes), "manager", manager_json(s));
 }
 
+/* A standby has no status of its volume, but has clients. */
+static json_t *named_status_json(struct cli *c, const struct survey *s)
+{
+	json_auto_t *standby = NULL;
+	json_t *status;
+
+	if (s->daemons.n == 1)
+		return status_reply_json(s->daemons.at);
+	status = status_json(s);
+	if (!daemon_call(&c->cluster, "standby", c->line.arg[0], "status", &standby))
+		json_object_set(status, "clients", json_object_get(standby, "clients"));
+	return status;
+}
+
 /* Ends with the subjects that are worst off, as far as they fit. */
 static void print_headline(const struct survey *s)
 {
@@ -193,8 +209,7 @@ static int show(struct cli *c, struct reports *before, enum health *health)
 	if (!err && cmd_opt(&c->line, "watch") && isatty(STDOUT_FILENO))
 		fputs("\033[H\033[2J", stdout);
 	if (!err && c->line.json)
-		cli_json(c, c->line.nargs && s.daemons.n == 1 ? status_reply_json(s.daemons.at)
-							      : status_json(&s));
+		cli_json(c, c->line.nargs ? named_status_json(c, &s) : status_json(&s));
 	else if (!err && cmd_opt(&c->line, "health"))
 		print_headline(&s);
 	else if (!err)

@@ -129,12 +129,14 @@ int cmd_volume_handover(struct cli *c)
 	return cli_pack(c, "{s:s, s:b}", "name", volume, "serving", true);
 }
 
-static int check_unmapped(struct cluster *cl, const char *volume)
+static int close_unless_mapped(struct cluster *cl, const char *volume)
 {
 	struct mapped_device device;
 
-	if (!device_list(volume, &device, 1))
+	if (!device_list(volume, &device, 1)) {
+		service_close(cl, volume);
 		return 0;
+	}
 	return cluster_fail(cl, -XBD_EINUSE,
 			    "volume %s is mapped to /dev/%s: run \"xbd unmap %s\" first", volume,
 			    device.name, volume);
@@ -146,7 +148,7 @@ int cmd_volume_delete(struct cli *c)
 	unsigned flags = (cmd_opt(&c->line, "force") ? DELETE_FORCE : 0) |
 			 (cmd_opt(&c->line, "with-snapshots") ? DELETE_SNAPSHOTS : 0);
 	char kept_as[XBD_NAME_MAX + 1] = "";
-	int err = check_unmapped(&c->cluster, name)
+	int err = close_unless_mapped(&c->cluster, name)
 			  ?: mirror_delete_volume(&c->cluster, name, flags, kept_as);
 
 	if (cli_result(c, err) && err == -ENOTCONN)
@@ -170,8 +172,8 @@ int cmd_volume_rename(struct cli *c)
 		return CMD_USAGE;
 	if (!strcmp(old, name))
 		return cli_usage(c, "the new name is the same as the old one");
-	if (cli_result(c,
-		       check_unmapped(&c->cluster, old) ?: volume_rename(&c->cluster, old, name)))
+	if (cli_result(c, close_unless_mapped(&c->cluster, old)
+				  ?: volume_rename(&c->cluster, old, name)))
 		return CMD_FAILED;
 	unit_disable_volume(old, name);
 	(void)service_offers(&c->cluster, name); /* the next command may use its socket */

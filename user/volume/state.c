@@ -44,6 +44,11 @@ bool volume_is_fenced(const struct volume *vol)
 	return vol->co && co_is_fenced(vol->co) && vol->resume.state == RESUME_OFF;
 }
 
+bool volume_only_watches(const struct volume *vol)
+{
+	return vol->co && vol->cfg->stands_by && !co_has_begun_opening(vol->co);
+}
+
 bool volume_is_blind(const struct volume *vol)
 {
 	return vol->co && co_standby_state(vol->co) == CO_STANDBY_BLIND;

@@ -331,6 +331,8 @@ int volume_take_space(struct volume *vol, uint64_t offset, uint64_t bytes);
 bool volume_is_fenced(const struct volume *vol);
 /* It stands by, and reaches too few nodes to tell whether the volume has an owner. */
 bool volume_is_blind(const struct volume *vol);
+/* It is a standby, and has not begun to take the volume. */
+bool volume_only_watches(const struct volume *vol);
 /* It serves a snapshot, and has found that deleted. */
 bool volume_is_snapshot_deleted(const struct volume *vol);
 /* The last epoch in which this process served the shard. */

@@ -14,11 +14,27 @@
 #define SERVICE_NAME	      "volumes"
 #define SERVICE_UNIT	      "xbd-volumes.service"
 #define SERVICE_WORKER_PREFIX "service-"
+#define SERVICE_LENT_KEYS     "/run/xbd-csi/keys/" /* they take precedence over the settings */
 
 /* Waits briefly until the service knows of a new volume. Does this host offer it? */
 bool service_offers(struct cluster *cl, const char *volume);
 /* The same, and it then opens the volume or snapshot for some seconds, as if for a client. */
 bool service_open(struct cluster *cl, const char *volume);
+
+struct service_demand {
+	const char *volume;
+	int64_t since_ms; /* on the monotonic clock: earlier failures do not count */
+	bool takes_over;  /* unless it has clients here, it is opened even if that fences its owner
+			   */
+};
+
+/* As service_open, for a caller that polls: 1, 0, or the error of the opening, with cl->why. */
+int service_demand(struct cluster *cl, const struct service_demand *d);
+/* It may still be reading the volume's record, and have no control socket for it. */
+bool service_has_open(struct cluster *cl, const char *volume);
+bool service_runs(const char *run_dir);
+/* With its snapshots, unless they have clients. Vacating it through the nodes takes seconds. */
+void service_close(struct cluster *cl, const char *volume);
 /* Makes it give up the sockets. -XBD_EINUSE, with cl->why: the volume has clients there. */
 int service_yield(struct cluster *cl, const char *volume);
 

@@ -266,18 +266,21 @@ static bool is_served_here(struct cluster *cl, const char *volume)
 int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeout_ms)
 {
 	struct deadline d = {timeout_ms, HANDOVER_POLL_MS}, absence = {STANDBY_ABSENT_MS, 20};
+	const struct service_demand demand = {volume, clock_now_ms()};
 
-	(void)service_open(cl, volume);
+	(void)service_demand(cl, &demand);
 	deadline_note_progress(&d);
 	while (!is_served_here(cl, volume)) {
 		json_int_t left_ms = d.first_ms + timeout_ms - clock_now_ms();
 		json_auto_t *req = json_pack("{s:s, s:I}", "cmd", "take", "ms", left_ms);
 		json_auto_t *reply = NULL;
-		int err = daemon_request(cl, "standby", volume, req, &reply);
+		int refusal, err = daemon_request(cl, "standby", volume, req, &reply);
 		const struct failure first = cluster_save_failure(cl, err);
 
 		if (!err)
 			deadline_note_progress(&absence);
+		else if ((refusal = service_demand(cl, &demand)) < 0)
+			return refusal;
 		else if (cluster_wait(cl, &absence))
 			return cluster_fail(cl, err == -ENOENT ? -ERR_NOT_EXPORTED : err,
 					    "no standby of volume %s responds on this host (%s): "

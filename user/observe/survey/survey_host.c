@@ -175,14 +175,12 @@ static void check_agent(struct survey *s)
 static void check_host(struct survey *s)
 {
 	enum health impact = HEALTH_DOWN;
-	char path[ADMIN_PATH_MAX];
 
 	survey_cluster(s);
 	check_agent(s);
 	if (s->daemons.n || s->waiting.n || s->hosts.n) /* the roster tells what should run */
 		return;
-	if (!admin_path(path, sizeof(path), s->cl->conf->run_dir, SERVICE_KIND, SERVICE_NAME) &&
-	    !admin_probe(path))
+	if (service_runs(s->cl->conf->run_dir))
 		return;
 	for (size_t i = 0; s->nodes.live && i < s->nodes.n; i++)
 		if (survey_node(s, i).state <= NODE_UNKNOWN) /* it runs, or may run */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/members/offering.h"
 
-#include "control/admin/admin.h"
 #include "control/query/service.h"
 #include "ops/members/members.h"
 #include "ops/unit.h"
@@ -28,11 +27,7 @@ int offering_follow(struct site *s)
 
 bool offering_is_awaited(const struct site *s)
 {
-	char path[ADMIN_PATH_MAX];
-
-	return offering_is_expected(s) &&
-	       (admin_path(path, sizeof(path), s->conf.run_dir, SERVICE_KIND, SERVICE_NAME) ||
-		admin_probe(path));
+	return offering_is_expected(s) && !service_runs(s->conf.run_dir);
 }
 
 static int set_flag(struct site *s, json_t *roster, void *unused)

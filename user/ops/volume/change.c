@@ -7,6 +7,7 @@
 #include "control/query/daemons.h"
 #include "control/query/mirrors.h"
 #include "control/query/receiving.h"
+#include "control/query/service.h"
 #include "engine/core/rules.h"
 #include "ops/volume/pins.h"
 #include "ops/volume/rename.h"
@@ -101,28 +102,44 @@ int volume_rename(struct cluster *cl, const char *name, const char *new_name)
 	return op_end(&op, err ?: rename_locked(&op, new_name));
 }
 
-/* Has this host's export read the record. Returns whether it can grow. */
-static bool notify_export(struct cluster *cl, const char *name)
+/* kind: "export" or "standby". Has it read the record. Returns whether it can grow. */
+static bool notify_export(struct cluster *cl, const char *kind, const char *name)
 {
 	json_auto_t *reply = NULL;
 
-	return !daemon_call(cl, "export", name, "read_records", &reply) &&
-	       daemon_true(reply, "grows");
+	return !daemon_call(cl, kind, name, "read_records", &reply) && daemon_true(reply, "grows");
+}
+
+/* The size that a new client gets on this host; 0 = it has no export or standby. */
+static uint64_t query_served_size(struct cluster *cl, const char *name, bool *grows)
+{
+	uint64_t size = 0;
+
+	for (unsigned i = 0; i < 3 && !size; i++) { /* a handover renames the control socket */
+		const char *kind = i % 2 ? "standby" : "export";
+		struct daemon_status *s;
+		json_t *reply = NULL;
+
+		*grows = notify_export(cl, kind, name);
+		(void)daemon_call(cl, kind, name, "status", &reply);
+		s = status_decode(reply);
+		size = s && !s->dead ? (uint64_t)s->volume.size : 0;
+		status_free(s);
+	}
+	return size;
 }
 
 static uint64_t await_growth(struct cluster *cl, const struct meta_volume *v)
 {
 	struct deadline d = {GROWTH_MS, 50};
-	bool grows = notify_export(cl, v->name);
 	uint64_t size;
+	bool grows;
 
-	do {
-		struct daemon_status *s;
-
-		size = export_query(cl, v->name, &s) || s->dead ? 0 : (uint64_t)s->volume.size;
-		status_free(s);
-	} while (size && size < size_without_padding(&v->uuid, v->size) && grows &&
-		 !cluster_wait(cl, &d));
+	do
+		size = query_served_size(cl, v->name, &grows);
+	while ((size ? size < size_without_padding(&v->uuid, v->size) && grows
+		     : service_has_open(cl, v->name)) &&
+	       !cluster_wait(cl, &d));
 	return size;
 }
 

@@ -2,7 +2,9 @@
 #include "ops/volume/closed.h"
 
 #include "base/guard.h"
+#include "base/json_text.h"
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 
 static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
 {
@@ -14,6 +16,10 @@ static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
 			cl, -XBD_EINUSE,
 			"the export of volume %s on this host is stopped or hung: end it first",
 			v->name);
+	if (!err && service_owns_worker(get_text(status, "worker")))
+		return cluster_fail(cl, -XBD_EINUSE,
+				    "volume %s is in use on this host: stop its clients first",
+				    v->name);
 	return err ? 0
 		   : cluster_fail(cl, -XBD_EINUSE,
 				  "volume %s is exported on this host: stop the export first",
@@ -44,7 +50,7 @@ int volume_query_closed(struct op *op, struct copies *c)
 		return err;
 	return cluster_fail(op->cl, -EBUSY,
 			    "volume %s is in use: its nodes report that a host has it open; stop "
-			    "that export first",
+			    "its clients or that export first",
 			    op->v.name);
 }
 

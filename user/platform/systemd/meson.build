@@ -29,6 +29,7 @@ foreach helper : ['prepare', 'wait-online']
 endforeach
 install_data('sysusers.conf', rename: 'xbd.conf', install_dir: get_option('prefix') / 'lib/sysusers.d')
 install_data('tmpfiles.conf', rename: 'xbd.conf', install_dir: get_option('prefix') / 'lib/tmpfiles.d')
+install_data('xbd-guest.rules', rename: '59-xbd-guest.rules', install_dir: get_option('prefix') / 'lib/udev/rules.d')
 install_data('xbd.rules', rename: '60-xbd.rules', install_dir: get_option('prefix') / 'lib/udev/rules.d')
 install_data('needrestart.conf', rename: 'xbd.conf', install_dir: '/etc/needrestart/conf.d')
 meson.add_install_script('install-settings', files('xbd.conf'))

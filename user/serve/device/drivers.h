@@ -16,6 +16,9 @@
 int device_make_dir(void);
 /* Removes it if it is empty and not in use. */
 void device_remove_dir(void);
+/* As the kernel or the record of a ublk device has it. */
+void device_format_identifier(const struct device_source *s, const struct mapped_device *d,
+			      char id[DEVICE_BACKEND_MAX]);
 /* Runs a program without its output, and waits for it. */
 void device_run(const char *const *argv);
 

@@ -122,6 +122,11 @@ static int resume(const struct device_request *r, const struct device_source *s,
 				   "volume %s is already mapped to /dev/%s without --shared: run "
 				   "\"xbd unmap %s\" first",
 				   s->volume, d->name, s->volume);
+	if (r->is_for_guest && !d->is_ublk)
+		return DEVICE_FAIL(-EEXIST,
+				   "volume %s is already mapped to /dev/%s without --guest: run "
+				   "\"xbd unmap %s\" first",
+				   s->volume, d->name, s->volume);
 	if (r->read_only && !d->read_only)
 		return DEVICE_FAIL(
 			-EEXIST,
@@ -136,6 +141,15 @@ static int resume(const struct device_request *r, const struct device_source *s,
 	return d->is_ublk ? ublk_resume(r, s, d, why) : nbd_resume(s, d, why);
 }
 
+bool device_prefers_ublk(const struct xbd_conf *conf)
+{
+	struct utsname kernel;
+
+	if (conf->export.map_driver != CONF_MAP_AUTO)
+		return conf->export.map_driver == CONF_MAP_UBLK;
+	return !uname(&kernel) && ublk_recovers_safely(kernel.release);
+}
+
 static int create(const struct device_request *r, const struct device_source *s,
 		  struct mapped_device *d, char *why)
 {
@@ -148,7 +162,9 @@ static int create(const struct device_request *r, const struct device_source *s,
 		return DEVICE_FAIL(-EAGAIN,
 				   "volume %s has no majority of its replicas: see \"xbd status\"",
 				   s->volume);
-	if (r->is_shared || (driver == CONF_MAP_AUTO && !is_ublk_safe && s->path))
+	if (r->is_for_guest)
+		driver = CONF_MAP_UBLK;
+	else if (r->is_shared || (driver == CONF_MAP_AUTO && !is_ublk_safe && s->path))
 		driver = CONF_MAP_NBD;
 	*d = (struct mapped_device){.size = s->size, .is_shared = r->is_shared};
 	d->sector_size = r->sector_size ?: s->sector_size ?: SECTOR_LARGE;
@@ -156,7 +172,8 @@ static int create(const struct device_request *r, const struct device_source *s,
 	err = driver == CONF_MAP_NBD ? -ENODEV : ublk_create(r, s, d, why);
 	if (err == -ENODEV && driver != CONF_MAP_UBLK)
 		err = nbd_create(r, s, d, why);
-	err = err ?: partitions_scan(d, why);
+	if (!err && !r->is_for_guest)
+		err = partitions_scan(d, why);
 	if (!err && d->is_ublk && !is_ublk_safe)
 		return DEVICE_FAIL(1,
 				   "on Linux %s, a ublk device can hang or crash the kernel when "

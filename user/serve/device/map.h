@@ -43,9 +43,12 @@ struct device_request {
 	uint32_t sector_size; /* map; 0 = as the existing device, or else as the volume */
 	bool read_only;	      /* map */
 	bool is_shared;	      /* map */
+	bool is_for_guest;    /* map: it is shared, and uses ublk or fails */
 	bool force;	      /* unmap: also if it is in use, and without a flush */
 };
 
+/* By the settings and the kernel's version. */
+bool device_prefers_ublk(const struct xbd_conf *conf);
 /* Creates the device, or reconnects and resizes the existing one. Returns 1 and `why` if it works
  * with a warning: it cannot grow, its driver is unsafe, or its partitions are wrong. */
 int device_map(const struct device_request *r, const struct device_source *s, char *why);

@@ -93,12 +93,6 @@ static int dial(struct nbd_kernel *k, const struct device_source *s, struct nbd_
 	return fd;
 }
 
-static void format_identifier(const struct device_source *s, const struct mapped_device *d,
-			      char id[DEVICE_BACKEND_MAX])
-{
-	snprintf(id, DEVICE_BACKEND_MAX, "%s%s", s->backend, d->is_shared ? DEVICE_SHARED : "");
-}
-
 /* A connection that still works is kept. */
 int nbd_resume(const struct device_source *s, const struct mapped_device *d, char *why)
 {
@@ -109,7 +103,7 @@ int nbd_resume(const struct device_source *s, const struct mapped_device *d, cha
 
 	if (fd < 0)
 		return fd;
-	format_identifier(s, d, id);
+	device_format_identifier(s, d, id);
 	err = nbd_kernel_reconnect(&k, d->index, id, fd);
 	close(fd);
 	if (!err && offer.size != d->size)
@@ -147,7 +141,7 @@ int nbd_create(const struct device_request *r, const struct device_source *s,
 
 	if (fd < 0)
 		return fd;
-	format_identifier(s, d, id);
+	device_format_identifier(s, d, id);
 	if (r->read_only)
 		offer.flags |= NBD_READ_ONLY;
 	err = nbd_kernel_connect(&k, fd, &offer, d->sector_size, id, &d->index);

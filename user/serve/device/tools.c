@@ -2,6 +2,7 @@
 /* What both drivers need from the system: the directory of links, modprobe and partx. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -58,4 +59,10 @@ void device_remove_dir(void)
 void device_run(const char *const *argv)
 {
 	(void)program_run(&(struct program){.words = argv, .errors = PROGRAM_NULL}, TOOL_MS);
+}
+
+void device_format_identifier(const struct device_source *s, const struct mapped_device *d,
+			      char id[DEVICE_BACKEND_MAX])
+{
+	snprintf(id, DEVICE_BACKEND_MAX, "%s%s", s->backend, d->is_shared ? DEVICE_SHARED : "");
 }

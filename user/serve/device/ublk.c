@@ -127,8 +127,11 @@ static int start_device(const struct device_request *r, const struct device_sour
 			const struct mapped_device *d, unsigned queues, char *why)
 {
 	int pid = r->export.get_pid(r->export.ctx);
-	int err = device_make_dir() ?: ublk_device_record("/dev", d->index, d->backend);
+	char id[DEVICE_BACKEND_MAX];
+	int err;
 
+	device_format_identifier(s, d, id);
+	err = device_make_dir() ?: ublk_device_record("/dev", d->index, id);
 	if (!err)
 		err = set_parameters(d, s->size, r->read_only || s->read_only);
 	if (err)

@@ -21,6 +21,7 @@ struct export_args {
 	const char *export_name;     /* that NBD clients ask for; NULL = volume */
 	bool quiet;		     /* no log lines about what is normal */
 	bool awaits_promotion;	     /* the worker starts it again after a demotion */
+	bool awaits_device;	     /* once it has the volume, it keeps it until that is mapped */
 	struct list *parcels; /* connections to adopt, and those that it parks; NULL = it listens */
 	void *ctx;
 	/* Once, when nothing else can keep it from starting. 0, or a logged error. May be NULL. */

@@ -77,6 +77,10 @@ static void look_up_on_demand(struct look_up *l)
 		cluster_close(&l->cl);
 		l->err = volume_plan_open(&l->plan, &l->cl, &l->opening);
 	}
+	/* Once only, and never after a wait: the caller may have given up by then. */
+	if (!l->err && l->takes_over && l->stands_by)
+		(void)take_over_query_epoch(&l->cl, &l->plan.v, OPENER_FORCED, &l->opening.epoch);
+	l->takes_over = false;
 	l->is_worth_waiting =
 		l->err == -ENOTCONN || l->err == META_EUNREACHABLE ||
 		(l->err == -EACCES && l->opening.is_refused &&

@@ -19,6 +19,7 @@ struct look_up {
 	bool waits, declares_lost;
 	bool on_demand;	   /* opening.epoch is then set only if the volume can be taken at once */
 	bool prefers_copy; /* of the metadata, for the next attempt */
+	bool takes_over;   /* on demand: the next attempt counts any owner as gone */
 	unsigned key_requests;
 	bool needs_record; /* a volume that does not exist is not waited for */
 	bool stands_by;	   /* also a result: a mapped device needs a standby */

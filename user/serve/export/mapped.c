@@ -17,13 +17,17 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/time.h"
 #include "serve/export/private.h"
 #include "serve/export/root_request.h"
 #include "sys/io/log.h"
 #include "serve/device/device.h"
+#include "sys/io/file.h"
 #include "sys/io/process.h"
 
-#define MAPPED_NS 250000000u
+#define MAPPED_NS  250000000u
+#define MAPPING_NS (4 * NS_S)
+#define MARK_BYTES (ADMIN_PATH_MAX + 16)
 
 /* A child process. It may outlive its volume. */
 struct helper {
@@ -134,11 +138,6 @@ static void format_backend(const struct export *x, uint64_t line, char *buf, siz
 	snprintf(buf, size, "xbd:%s:%016" PRIx64, x->args->volume.volume, line);
 }
 
-void export_format_backend(const struct export *x, char *buf, size_t size)
-{
-	format_backend(x, x->line.id, buf, size);
-}
-
 static bool is_of_line(const struct export *x, const struct mapped_device *d, uint64_t line)
 {
 	char backend[DEVICE_BACKEND_MAX];
@@ -183,6 +182,50 @@ static bool find_device(const struct export *x, struct mapped_device *d)
 static bool follows_handovers(const struct export *x, const struct mapped_device *d)
 {
 	return d->is_shared && !x->awaits_reconnect;
+}
+
+bool export_name_device(const struct export *x, char backend[DEVICE_BACKEND_MAX])
+{
+	struct mapped_device d;
+	bool is_kept = find_device(x, &d) && d.is_ublk && follows_handovers(x, &d);
+
+	if (is_kept)
+		memcpy(backend, d.backend, DEVICE_BACKEND_MAX);
+	else
+		format_backend(x, x->line.id, backend, DEVICE_BACKEND_MAX);
+	return is_kept;
+}
+
+/* A symbolic link to the device's identifier. */
+static const char *name_unwritten_mark(const struct export *x, char path[MARK_BYTES])
+{
+	snprintf(path, MARK_BYTES, "%s.unwritten", x->line_path);
+	return path;
+}
+
+#define UNWRITTEN_MARK(x) name_unwritten_mark(x, (char[MARK_BYTES]){0})
+
+/* Without the mark, the device only counts as a writer. */
+void export_note_unwritten_device(const struct export *x, const char *backend)
+{
+	(void)file_symlink(backend, UNWRITTEN_MARK(x));
+}
+
+/* With the mark left, an old writer could come back as a new client. */
+void export_note_device_write(void *ctx)
+{
+	int err = unlink(UNWRITTEN_MARK(ctx)) ? errno : 0;
+
+	XBD_ASSERT(!err || err == ENOENT);
+}
+
+static bool is_unwritten(const struct export *x, const struct mapped_device *d)
+{
+	char backend[DEVICE_BACKEND_MAX] = "";
+
+	return d->is_ublk && d->is_shared &&
+	       readlink(UNWRITTEN_MARK(x), backend, sizeof(backend) - 1) > 0 &&
+	       !strcmp(backend, d->backend);
 }
 
 static uint64_t generation_of(const struct export *x)
@@ -282,7 +325,9 @@ void export_adopt_device(struct export *x, bool is_connected)
 	struct mapped_device d;
 	bool exists = find_device(x, &d);
 
-	x->awaits_reconnect = exists && !is_connected;
+	x->awaits_reconnect = exists && !is_connected && !is_unwritten(x, &d);
+	if (exists && !is_connected && !x->awaits_reconnect)
+		start_xbd(x, "map", "--again", false);
 	if (!exists || follows_handovers(x, &d) || !x->vol.co || has_local_owner(x))
 		return;
 	x->served.gen = generation_of(x);
@@ -367,6 +412,9 @@ void export_resume_device(struct export *x)
 	char backend[DEVICE_BACKEND_MAX];
 	struct mapped_device d;
 
+	/* Or the fenced host's device would get the volume back at once. */
+	if (x->args->awaits_device && !x->saved_epochs)
+		x->mapped_until_ns = loop_now(x->frontend_args.loop) + MAPPING_NS;
 	check_shared_device(x);
 	if (find_device(x, &d) && follows_handovers(x, &d)) {
 		adopt_line(x, &d);
@@ -376,7 +424,7 @@ void export_resume_device(struct export *x)
 		x->line.id = x->served.id;
 	h->device = HANDOVER_DEVICE_NONE;
 	/* A device that was reported stale stays so, even if the line has not ended. */
-	export_format_backend(x, backend, sizeof(backend));
+	format_backend(x, x->line.id, backend, sizeof(backend));
 	x->line.id += !strcmp(backend, x->stale_backend);
 	save_epochs(x);
 	if (!find_device(x, &d))
@@ -426,6 +474,7 @@ void export_leave_device(struct export *x, bool fenced)
 
 	if (!export_look_up_device(x, &d)) {
 		unlink(x->line_path);
+		unlink(UNWRITTEN_MARK(x));
 	} else if (d.is_ublk && x->frontend_args.process_continues &&
 		   !strcmp(d.backend, x->stale_backend)) {
 		return; /* it is being removed */

@@ -79,9 +79,10 @@ static void report_end(void *link, struct worker_volume *v, int err)
 
 	LIST_FOR_EACH_SAFE (struct parcel, p, &v->demand.parcels, link)
 		return_parcel(link, p, v->name, why);
-	POST(link, "closed", v->name, "{s:I, s:b, s:b, s:b}", "serial",
+	POST(link, "closed", v->name, "{s:I, s:b, s:b, s:b, s:o*, s:i}", "serial",
 	     (json_int_t)v->demand.serial, "failed", err != 0, "left_open", err == -ETIMEDOUT,
-	     "has_device", v->worker->daemon.stopping && device_list(v->label, &d, 1));
+	     "has_device", v->worker->daemon.stopping && device_list(v->label, &d, 1), "refusal",
+	     why ? pack_text(why) : NULL, "errno", -((v->look_up ? v->look_up->err : 0) ?: err));
 }
 
 static bool is_serving(const struct worker_volume *v)
@@ -142,13 +143,20 @@ static void close_quickly(struct worker_volume *v)
 	}
 }
 
-static struct worker_volume *add_volume(struct link *l, const char *name, bool was_open,
+/* Only a new coordinator can fence a living owner. The command repeats its request. */
+static bool watches_idly(struct worker_volume *v)
+{
+	return is_serving(v) && volume_only_watches(&v->export->vol) && !is_in_use(v);
+}
+
+static struct worker_volume *add_volume(struct link *l, const char *name, const json_t *order,
 					char why[WORKER_WHY_MAX])
 {
 	const struct worker_request r = {.name = name,
 					 .stands_by = !strchr(name, '@'),
+					 .takes_over = parcel_flag(order, "takes_over"),
 					 .on_demand = true,
-					 .was_open = was_open};
+					 .was_open = json_object_get(order, "parked")};
 
 	return worker_check_name(name, why) || worker_add(l->worker, &r, why)
 		       ? NULL
@@ -161,14 +169,16 @@ static void open_volume(struct link *l, struct parcel *p, const char *name)
 	uint64_t now = daemon_now(&l->worker->daemon), serial = parcel_number(p->state, "serial");
 	char why[WORKER_WHY_MAX];
 
-	v = v ?: add_volume(l, name, json_object_get(p->state, "parked"), why);
+	v = v ?: add_volume(l, name, p->state, why);
 	if (!v) {
 		return_parcel(l, p, name, l->is_shut ? NULL : why);
-		POST(l, "closed", name, "{s:I, s:b}", "serial", (json_int_t)serial, "left_open",
-		     true);
+		POST(l, "closed", name, "{s:I, s:b, s:o*, s:i}", "serial", (json_int_t)serial,
+		     "left_open", true, "refusal", l->is_shut ? NULL : pack_text(why), "errno",
+		     EINVAL);
 		return;
 	}
-	if (v->is_stopping || (has_vacated(v) && !is_in_use(v)) || is_spent(v))
+	if (v->is_stopping || (has_vacated(v) && !is_in_use(v)) || is_spent(v) ||
+	    (parcel_flag(p->state, "takes_over") && watches_idly(v)))
 		close_quickly(v);
 	v->demand.serial = serial;
 	v->demand.used_ns = now;
@@ -183,15 +193,36 @@ static void open_volume(struct link *l, struct parcel *p, const char *name)
 	}
 }
 
+/* It was left open, and closes once it has had an owner again. */
+static bool is_recovering(struct worker_volume *v, uint64_t now)
+{
+	const struct volume *vol = is_serving(v) ? &v->export->vol : NULL;
+
+	if (vol && (vol->snapshot || !vol->cfg->stands_by))
+		v->demand.recovers_until_ns = 0;
+	else if (v->demand.recovers_until_ns && (!vol || volume_is_blind(vol)))
+		v->demand.recovers_until_ns = now + RECOVERY_NS;
+	return now < v->demand.recovers_until_ns;
+}
+
+/* Its last owner may still count as alive, so a closing now would leave it open. */
+static bool is_opening(struct worker_volume *v)
+{
+	return !v->is_stopping &&
+	       (!is_serving(v) || is_recovering(v, daemon_now(&v->worker->daemon)));
+}
+
 /* A device is not moved, because ublk is bound to the process. */
-static void release_volume(struct link *l, const char *name, bool moves)
+static void release_volume(struct link *l, const char *name, const char *order)
 {
 	struct worker_volume *v = worker_find(l->worker, name);
+	bool moves = !strcmp(order, "move");
 	struct mapped_device d;
 
 	if (!v)
 		return;
-	if (v->is_stopping || (!moves && !is_in_use(v))) {
+	if (v->is_stopping ||
+	    (!moves && !is_in_use(v) && (!strcmp(order, "yield") || !is_opening(v)))) {
 		close_quickly(v);
 	} else if (moves && is_serving(v) && !export_look_up_device(v->export, &d)) {
 		v->demand.is_moving = true;
@@ -218,7 +249,7 @@ static bool take_order(struct link *l)
 	state = json_incref(p->state);
 	order = get_text(state, "order");
 	if (strcmp(order, "open")) {
-		release_volume(l, get_text(state, "volume"), !strcmp(order, "move"));
+		release_volume(l, get_text(state, "volume"), order);
 		parcel_free(p);
 	} else {
 		json_auto_t *name = json_incref(json_object_get(state, "volume"));
@@ -226,18 +257,6 @@ static bool take_order(struct link *l)
 		open_volume(l, p, json_string_value(name) ?: "");
 	}
 	return true;
-}
-
-/* It was left open, and closes once it has had an owner again. */
-static bool is_recovering(struct worker_volume *v, uint64_t now)
-{
-	const struct volume *vol = is_serving(v) ? &v->export->vol : NULL;
-
-	if (vol && (vol->snapshot || !vol->cfg->stands_by))
-		v->demand.recovers_until_ns = 0;
-	else if (v->demand.recovers_until_ns && (!vol || volume_is_blind(vol)))
-		v->demand.recovers_until_ns = now + RECOVERY_NS;
-	return now < v->demand.recovers_until_ns;
 }
 
 static void close_if_idle(struct worker_volume *v, uint64_t now)

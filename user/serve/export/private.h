@@ -153,8 +153,14 @@ void export_connect_device(struct export *x);
 /* After each volume_run_standby. Returns when it is due again. */
 uint64_t export_follow_device(struct export *x);
 void export_add_device_status(const struct export *x, json_t *reply);
-/* The identifier that the kernel stores with a block device connected to this export. */
-void export_format_backend(const struct export *x, char *buf, size_t size);
+/*
+ * The identifier that a block device of this export has. True: it is that of a guest's device which
+ * is a client like any other, and can be attached also while another host owns the volume.
+ */
+bool export_name_device(const struct export *x, char backend[DEVICE_BACKEND_MAX]);
+/* Until its first write, a guest's device is a new client to the next export, too. */
+void export_note_unwritten_device(const struct export *x, const char *backend);
+void export_note_device_write(void *ctx);
 /* Clients can connect: reconnects the volume's block device, if one is waiting. */
 void export_resume_device(struct export *x);
 /* The volume has grown: so does its ublk device, if the kernel can do that. */

@@ -57,7 +57,7 @@ void export_add_status(void *ctx, json_t *reply)
 	struct log_source *before = log_select(x->log);
 	char backend[DEVICE_BACKEND_MAX];
 
-	export_format_backend(x, backend, sizeof(backend));
+	json_object_set_new(reply, "keeps_device", json_boolean(export_name_device(x, backend)));
 	json_object_set_new(reply, "backend", json_string(backend));
 	if (x->worker->cfg.is_for_many)
 		json_object_set_new(reply, "worker", json_string(x->worker->name));

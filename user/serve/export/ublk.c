@@ -121,22 +121,28 @@ static void add_stats(void *state, json_t *reply)
 /* NULL, or why not. The export checks the backend itself: the command's status may be outdated. */
 static const char *attach_device(struct ublk_front *u, const json_t *req)
 {
+	struct export *x = export_of(u->args);
 	char own[DEVICE_BACKEND_MAX];
 	const char *backend;
+	bool is_kept;
 	int fd, queues, err;
 
 	if (json_unpack((json_t *)req, "{s:i, s:i, s:s}", "fd", &fd, "queues", &queues, "backend",
 			&backend))
 		return "the request is incomplete";
-	export_format_backend(export_of(u->args), own, sizeof(own));
-	if (!u->accepts || blk_is_holding(u->args->blk) || strcmp(backend, own))
+	is_kept = export_name_device(x, own);
+	if (!u->accepts || (!is_kept && blk_is_holding(u->args->blk)) || strcmp(backend, own))
 		return "another host has used the volume meanwhile";
 	u->server =
 		u->server ?: ublk_server_new(u->args->loop, u->args->task, u->args->blk, &u->stats);
 	if (!u->server)
 		return xbd_strerror(-ENOMEM);
+	u->server->begin_writing = export_note_device_write;
+	u->server->ctx = x;
 	err = u->is_stopping ? -EBUSY : ublk_server_attach(u->server, fd, (unsigned)queues);
 	u->size = u->server->channel.size;
+	if (!err && is_kept)
+		export_note_unwritten_device(x, backend);
 	if (err == -EBUSY)
 		return "the export is stopping, or requests of its previous device are still in "
 		       "flight";

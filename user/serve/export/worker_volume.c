@@ -3,12 +3,14 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/crc32c.h"
 #include "base/guard.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "control/query/look_up.h"
+#include "control/query/service.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
 #include "sys/io/service.h"
@@ -248,6 +250,7 @@ static void plan_export(struct worker_volume *v)
 		.volume = make_config(v),
 		.export_name = r->export_name ?: r->name,
 		.awaits_promotion = r->waits && !is_alone(v),
+		.awaits_device = r->on_demand && r->takes_over,
 		.parcels = r->on_demand ? &v->demand.parcels : NULL,
 		.ctx = r->ctx,
 		.before_opening = r->hooks ? r->hooks->before_opening : NULL,
@@ -382,6 +385,17 @@ static void name_socket(char path[CONF_PATH_MAX], const char *label, const char 
 		snprintf(path + len, CONF_PATH_MAX - len, "%s.%s", label, suffix);
 }
 
+static void choose_lent_key(struct conf_export *c, const char *volume)
+{
+	char path[sizeof(SERVICE_LENT_KEYS) + XBD_NAME_MAX];
+
+	snprintf(path, sizeof(path), SERVICE_LENT_KEYS "%s", volume);
+	if (access(path, F_OK))
+		return;
+	snprintf(c->volume_key, sizeof(c->volume_key), SERVICE_LENT_KEYS);
+	c->volume_key_command[0] = 0;
+}
+
 static bool make_look_up(struct worker_volume *v)
 {
 	struct look_up *l = look_up_new(&v->worker->hub, &v->task, v->name);
@@ -396,7 +410,10 @@ static bool make_look_up(struct worker_volume *v)
 	}
 	name_socket(l->conf.export.unix_socket, *owner ? owner : v->label, "nbd");
 	name_socket(l->conf.export.vhost_user, v->label, "vhost");
+	if (v->request.on_demand)
+		choose_lent_key(&l->conf.export, *owner ? owner : v->label);
 	l->waits = v->request.waits;
+	l->takes_over = v->request.takes_over;
 	l->on_demand = v->request.on_demand;
 	l->prefers_copy = v->request.was_open;
 	l->stands_by = v->request.stands_by;

@@ -46,9 +46,10 @@ static struct offer *find_volume(struct service *s, const json_t *req, bool *is_
 
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(text, "@"), text);
 	o = offer_find(s, name);
-	*is_final = !may_wait(req) || json_is_false(json_object_get(s->offered, name)) ||
-		    (o && (o->foreign_ns || o->has_warned));
-	if (!json_object_get(s->offered, name) && !*is_final)
+	*is_final = !may_wait(req) || (o && o->is_listed && (o->foreign_ns || o->has_warned)) ||
+		    (json_is_false(json_object_get(s->offered, name)) &&
+		     s->offered_ms > parcel_number(req, "since_ms"));
+	if (!json_is_true(json_object_get(s->offered, name)) && !*is_final)
 		catalog_wake(s->catalog);
 	return o && offer_listens(o) ? o : NULL;
 }
@@ -70,8 +71,11 @@ static json_t *handle_open(void *ctx, const json_t *req)
 	o = o ? offer_get(ctx, get_text(req, "volume")) : NULL;
 	if (o && !offer_listens(o) && !offer_is_in_use(o) && offer_is_foreign(o))
 		o = NULL;
-	if (o)
-		offer_request_opening(o, false);
+	if (o && json_object_get(req, "first_ms") &&
+	    parcel_number(o->refusal, "ms") > parcel_number(req, "first_ms"))
+		return json_copy(o->refusal);
+	if (o && list_is_empty(&o->parcels))
+		offer_request_opening(o, parcel_flag(req, "takes_over") ? "takes_over" : NULL);
 	return json_pack("{s:b}", "offered", o != NULL);
 }
 
@@ -84,7 +88,7 @@ static json_t *handle_yield(void *ctx, const json_t *req)
 		if (!may_wait(req) || o->stayed_ms >= parcel_number(req, "since_ms") + LEAVE_MS)
 			return json_pack("{s:b}", "in_use", true);
 		if (o->worker && (uint64_t)clock_now_ms() >= o->stayed_ms + LEAVE_MS / 4)
-			workers_order_leave(o, "close");
+			workers_order_leave(o, "yield");
 		return admin_later;
 	}
 	if (o)
@@ -92,9 +96,29 @@ static json_t *handle_yield(void *ctx, const json_t *req)
 	return json_pack("{s:b}", "in_use", false);
 }
 
+static bool is_of_volume(const struct offer *o, const char *volume)
+{
+	size_t len = strlen(volume);
+
+	return !strncmp(o->name, volume, len) && (!o->name[len] || o->name[len] == '@');
+}
+
+static json_t *handle_close(void *ctx, const json_t *req)
+{
+	bool is_closing = false;
+
+	FOR_OFFERS (o, (struct service *)ctx)
+		if (o->worker && is_of_volume(o, get_text(req, "volume")) &&
+		    o->stayed_ms < parcel_number(req, "since_ms")) {
+			workers_order_leave(o, "close");
+			is_closing = true;
+		}
+	return is_closing && may_wait(req) ? admin_later : json_object();
+}
+
 static const struct admin_handler handlers[] = {
-	{"status", handle_status}, {"find", handle_find}, {"open", handle_open},
-	{"yield", handle_yield},   {NULL, NULL},
+	{"status", handle_status}, {"find", handle_find},   {"open", handle_open},
+	{"close", handle_close},   {"yield", handle_yield}, {NULL, NULL},
 };
 
 int service_open_admin(struct service *s)

@@ -49,7 +49,14 @@ static struct service_worker *find_sender(struct service *s, const json_t *state
 /* With another serial, a parcel is on its way that opens the volume there again. */
 static void note_closed(struct offer *o, const json_t *state)
 {
+	json_t *refusal = json_object_get(state, "refusal");
+
 	o->is_leaving = false;
+	json_decref(o->refusal);
+	o->refusal = refusal ? json_pack("{s:O, s:O, s:I}", "refusal", refusal, "errno",
+					 json_object_get(state, "errno"), "ms",
+					 (json_int_t)clock_now_ms())
+			     : NULL;
 	if (parcel_number(state, "serial") != o->serial)
 		return;
 	workers_unassign(o);
@@ -57,7 +64,7 @@ static void note_closed(struct offer *o, const json_t *state)
 	if (parcel_flag(state, "failed"))
 		o->open_at = service_now(o->service) + FAILED_NS;
 	else if (parcel_flag(state, "has_device"))
-		offer_request_opening(o, false);
+		offer_request_opening(o, NULL);
 }
 
 static void note_stay(struct offer *o)

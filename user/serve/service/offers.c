@@ -46,6 +46,7 @@ void offer_free(struct offer *o)
 {
 	XBD_ASSERT(!offer_is_in_use(o) && !offer_listens(o));
 	waiting_report(&o->waiting, false, NULL);
+	json_decref(o->refusal);
 	json_object_del(o->service->by_name, o->name);
 	list_remove(&o->link);
 	free(o);
@@ -65,10 +66,10 @@ void offer_enqueue(struct offer *o, struct parcel *p)
 	loop_task_wake(&o->service->task);
 }
 
-void offer_request_opening(struct offer *o, bool recovers)
+void offer_request_opening(struct offer *o, const char *flag)
 {
-	if (recovers || list_is_empty(&o->parcels))
-		offer_enqueue(o, parcel_new(json_pack("{s:b}", "recovers", recovers)));
+	if (flag || list_is_empty(&o->parcels))
+		offer_enqueue(o, parcel_new(flag ? json_pack("{s:b}", flag, true) : json_object()));
 }
 
 static void name_mark(const struct offer *o, char path[PATH_MAX])

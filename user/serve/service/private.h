@@ -50,6 +50,7 @@ struct offer {
 	uint64_t stayed_ms;	       /* when it last said no */
 	unsigned next_worker;	       /* the number of the one that it moves to; 0 = none */
 	struct crash_record crashes;
+	json_t *refusal; /* the reply to "open" after its last opening has failed; NULL = none */
 
 	struct waiting waiting;
 	uint64_t refused_until; /* that report stands for a client that may try again */
@@ -78,7 +79,8 @@ struct service {
 	struct admin *admin;
 
 	struct catalog *catalog;
-	json_t *offered; /* as in the catalog */
+	json_t *offered;	       /* as in the catalog */
+	uint64_t offered_ms, round_ms; /* when its last round and the current one began */
 	char catalog_why[META_WHY_MAX];
 	bool is_ready;
 
@@ -132,8 +134,8 @@ struct offer *offer_get(struct service *s, const char *name);
 void offer_free(struct offer *o);
 /* Takes the parcel; NULL is fine. */
 void offer_enqueue(struct offer *o, struct parcel *p);
-/* Without a client. recovers: it may have been left open. */
-void offer_request_opening(struct offer *o, bool recovers);
+/* Without a client. flag: NULL, "takes_over", or "recovers" if it may have been left open. */
+void offer_request_opening(struct offer *o, const char *flag);
 /* A file that outlasts a crash of the host says that the volume is open. */
 void offer_mark_open(const struct offer *o, bool is_open);
 bool offer_is_marked_open(const struct offer *o);
@@ -147,7 +149,7 @@ void offer_remove_dead_sockets(const struct offer *o);
 void workers_keep_one(struct service *s);
 /* Passes its parcels on, if a worker can take them. */
 void workers_dispatch(struct offer *o);
-/* order: "close" or "move". Its parcels wait until the worker has replied. */
+/* order: "yield", "close" or "move". Its parcels wait until the worker has replied. */
 void workers_order_leave(struct offer *o, const char *order);
 /* Its worker has closed it, or has ended. */
 void workers_unassign(struct offer *o);

@@ -10,6 +10,7 @@
 #include "base/plural.h"
 #include "control/query/service.h"
 #include "serve/service/private.h"
+#include "sys/io/clock.h"
 #include "sys/io/service.h"
 
 #define TICK_NS (250 * NS_MS)
@@ -49,8 +50,11 @@ static bool follow_catalog(struct service *s)
 			log_info("the metadata is followed again");
 		memcpy(s->catalog_why, c->why, sizeof(c->why));
 	}
-	if (!loop_call_is_busy(&c->call))
+	if (!loop_call_is_busy(&c->call)) {
+		s->offered_ms = s->round_ms;
+		s->round_ms = (uint64_t)clock_now_ms();
 		(void)loop_call_start(&s->calls, &c->call);
+	}
 	return has_ended;
 }
 

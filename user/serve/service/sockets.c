@@ -95,7 +95,7 @@ static void begin_offering(struct offer *o)
 		return;
 	offer_remove_dead_sockets(o);
 	if (offer_is_marked_open(o) || has_device(o))
-		offer_request_opening(o, true);
+		offer_request_opening(o, "recovers");
 }
 
 static int open_sockets(struct offer *o, char why[UNIX_WHY])

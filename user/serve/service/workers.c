@@ -343,7 +343,7 @@ void workers_bury(struct service *s, struct service_worker *w)
 		if (!has_failed)
 			offer_mark_open(o, false);
 		else if (!is_stopping)
-			offer_request_opening(o, true);
+			offer_request_opening(o, "recovers");
 		if (has_failed && o->crashes.group && !is_stopping)
 			log_warn("%s was in %u crashes: it is isolated from the other volumes",
 				 o->name, o->crashes.count);

@@ -95,6 +95,14 @@ static enum blk_presence probe_device(struct blk_channel *ch)
 	return ((const struct ublk_server *)ch->ctx)->aborted ? BLK_GONE : BLK_PRESENT;
 }
 
+static void begin_writing(struct blk_channel *ch)
+{
+	const struct ublk_server *s = ch->ctx;
+
+	if (s->begin_writing)
+		s->begin_writing(s->ctx);
+}
+
 /* The kernel deletes the device only after this. */
 static void release_device(struct ublk_server *s)
 {
@@ -212,7 +220,8 @@ struct ublk_server *ublk_server_new(struct loop *l, struct loop_task *task, stru
 
 int ublk_server_attach(struct ublk_server *s, int fd, unsigned queues)
 {
-	static const struct blk_channel_ops ops = {.done = handle_done, .probe = probe_device};
+	static const struct blk_channel_ops ops = {
+		.done = handle_done, .probe = probe_device, .begin_writing = begin_writing};
 	int err;
 
 	if (s->attached || s->stopping)

@@ -32,6 +32,8 @@ struct ublk_server {
 	struct blk *blk;
 	struct blk_channel channel;
 	struct blk_stats *stats;
+	void (*begin_writing)(void *ctx); /* as in struct blk_channel_ops; may be NULL */
+	void *ctx;
 	bool attached, aborted, stopping;
 	bool is_orphan;	       /* closed in a process that continues */
 	struct list_node link; /* once it is closed */

@@ -109,7 +109,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           resources: &small {requests: {cpu: 10m, memory: 32Mi}}
         - name: provisioner
-          image: registry.k8s.io/sig-storage/csi-provisioner:v5.2.0
+          image: registry.k8s.io/sig-storage/csi-provisioner:v6.0.2
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=150s, --default-fstype=ext4]
           volumeMounts: [{name: socket, mountPath: /csi}]
           securityContext: *restricted
@@ -121,7 +121,7 @@ spec:
           securityContext: *restricted
           resources: *small
         - name: resizer
-          image: registry.k8s.io/sig-storage/csi-resizer:v1.13.1
+          image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=150s]
           volumeMounts: [{name: socket, mountPath: /csi}]
           securityContext: *restricted
@@ -190,12 +190,13 @@ rules:
   - {apiGroups: [storage.k8s.io], resources: [storageclasses, csinodes, volumeattributesclasses], verbs: [get, list, watch]}
   - {apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [get, list, watch, patch]}
   - {apiGroups: [storage.k8s.io], resources: [volumeattachments/status], verbs: [patch]}
-  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots, volumesnapshotclasses], verbs: [get, list, watch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotclasses], verbs: [get, list, watch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots], verbs: [get, list, watch, update]}
   - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents], verbs: [get, list, watch, update, patch]}
   - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents/status], verbs: [update, patch]}
-  # The driver: failover, and the label csi.xbd/guard.
+  # The driver: failover, and the guards' label and gate.
   - {apiGroups: [""], resources: [pods], verbs: [delete]}
-  - {apiGroups: [""], resources: [nodes/status], verbs: [patch]}
+  - {apiGroups: [""], resources: [nodes/status, pods/status], verbs: [patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -210,7 +211,6 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch, create, update, delete]}
   - {apiGroups: [""], resources: [secrets], verbs: [get]} # the keys of encrypted volumes
   # The driver: guards.
-  - {apiGroups: [""], resources: [pods/status], verbs: [patch]}
   - {apiGroups: [apps], resources: [deployments/scale], resourceNames: [xbd-csi-guard], verbs: [get, update]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

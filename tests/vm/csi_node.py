@@ -3,6 +3,7 @@
 
 Arguments select tests, by their name or their first argument.
 """
+import contextlib
 import os
 import signal
 import subprocess
@@ -43,7 +44,7 @@ class Volume:
         assert self.is_closed()
 
     def is_closed(self):
-        left = (self.target, "/dev/xbd/" + self.name, "/run/xbd/pid/" + self.name, "/run/xbd-csi/keys/" + self.name)
+        left = (self.target, "/dev/xbd/" + self.name, "/run/xbd-csi/keys/" + self.name)
         return not any(map(os.path.exists, left))
 
     def grow(self, size):
@@ -54,6 +55,19 @@ class Volume:
 
     def stats(self):
         return d.call("NodeGetVolumeStats", volume_id=self.name, path=self.target)
+
+
+def find_worker(volume):
+    """Of the export service; 0 unless the volume is open."""
+    rows = map(str.split, subprocess.check_output(["xbd", "worker", "list"], text=True).splitlines())
+    return next((int(row[1]) for row in rows if row[2] == volume and row[3] != "starting"), 0)
+
+
+def kill_worker(volume):
+    pid = find_worker(volume)
+    assert pid
+    os.kill(pid, signal.SIGKILL)
+    return pid
 
 
 def write(path, data):
@@ -108,14 +122,15 @@ class Load(threading.Thread):
 
 
 def test_file_system_outlives_the_driver_and_grows(fs):
-    v = Volume(fs, 320 * MIB, file_system(fs, flags=["noatime", "discard"])).start(d.twice)
+    v = Volume(fs, 320 * MIB, file_system(fs, flags=["noatime"])).start(d.twice)
+    assert any(f"/{fs}/".encode() in line and b",discard" in line for line in read("/proc/mounts").splitlines())
     assert os.statvfs(v.target).f_flag & os.ST_NOATIME
     with Load(v.target) as load:
         d.kill()
         load.advance()
         d.start()
         v.grow(512 * MIB)
-        os.kill(int(read("/run/xbd/pid/" + fs)), signal.SIGKILL)
+        kill_worker(fs)
     stats = v.stats()
     assert stats.usage[0].total > 400 * MIB and stats.usage[1].used > load.count, stats
     assert not stats.volume_condition.abnormal, stats
@@ -165,9 +180,12 @@ class OtherHost:
         self.export = subprocess.Popen(["unshare", "-mu", "bash", "-ec", script], stdout=subprocess.PIPE)
         assert self.export.stdout.readline().startswith(b"ready")
 
+    def start(self, *options):
+        return subprocess.Popen(["fio", "--name=other", "--ioengine=nbd", "--uri=" + self.uri, "--bs=4k", "--size=4k",
+                                 "--output=/run/fio", "--eta=never", *options])
+
     def run(self, *options):
-        subprocess.check_call(["fio", "--name=other", "--ioengine=nbd", "--uri=" + self.uri, "--bs=4k", "--size=4k",
-                               "--output=/run/fio", "--eta=never", *options])
+        assert not self.start(*options).wait()
 
     def write(self, byte, offset=0):
         self.run("--rw=write", f"--offset={offset}", f"--buffer_pattern=0x{byte.hex()}")
@@ -189,9 +207,8 @@ def write_on_other_host(volume, offset):
 
 
 def restart_export(name):
-    pid = read("/run/xbd/pid/" + name)
-    os.kill(int(pid), signal.SIGKILL)
-    wait_until(lambda: read("/run/xbd/pid/" + name) != pid and os.path.exists(f"/run/xbd/pid/{name}.active"))
+    pid = kill_worker(name)
+    wait_until(lambda: find_worker(name) not in (0, pid) or not os.path.exists("/dev/xbd/" + name))
 
 
 def test_shared_volume_migrates_with_one_writer():
@@ -284,7 +301,7 @@ def test_interrupted_format_is_repeated_unless_another_host_has_written():
     v = Volume("written", 16 * MIB, file_system())
     interrupt_format(v)
     write_on_other_host(v.name, 0)
-    os.kill(int(read("/run/xbd/pid/written")), signal.SIGKILL)
+    kill_worker("written")
     wait_until(lambda: not os.path.exists("/dev/xbd/written"))
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "unknown data", **v.common)
 
@@ -295,11 +312,13 @@ def test_node_that_lost_a_volume_never_writes_again(name, capability, file, even
     path = v.target + file
     write(path, b"a" * 4096)
     held = os.open(path, os.O_RDONLY)  # as the kubelet's loop device holds a raw volume
-    export = int(read("/run/xbd/pid/" + name))
+    export = find_worker(name)
+    assert export
     os.kill(export, signal.SIGSTOP)
     v.move(THERE)
     write_on_other_host(name, 16 * MIB - 4096 if file else 0)
-    os.kill(export, event)
+    with contextlib.suppress(ProcessLookupError):  # the service kills a worker that hangs
+        os.kill(export, event)
     assert not can_write(path)
     assert v.stats().volume_condition.abnormal
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "worker2", **v.common)
@@ -313,6 +332,20 @@ def test_node_that_lost_a_volume_never_writes_again(name, capability, file, even
         assert v.is_closed()
     assert read(v.start().target + file, 4096) == (b"a" if file else b"c") * 4096
     assert can_write(path)
+    v.stop()
+
+
+def test_node_that_keeps_a_detached_volume_is_fenced():
+    v = Volume("kept", 16 * MIB, BLOCK)
+    with OtherHost(v.name, "--take-over") as other:
+        other.write(b"c")
+        writer = other.start("--rw=write", "--buffer_pattern=0x63", "--time_based", "--runtime=600", "--thinktime=1s")
+        wait_until(lambda: b'"clients":0' not in subprocess.check_output(
+            ["xbd", "--run-dir", "/run/other", "--json", "status", v.name]).replace(b" ", b""))
+        assert read(v.start().target, 4096) == b"c" * 4096
+        write(v.target, b"a" * 4096)
+        assert writer.wait(120)
+    assert read(v.target, 4096) == b"a" * 4096
     v.stop()
 
 
@@ -330,6 +363,7 @@ def test_volume_leaves_although_another_pod_has_its_mount():
 
 for test, *arguments in (
         (test_volume_leaves_although_another_pod_has_its_mount,),
+        (test_node_that_keeps_a_detached_volume_is_fenced,),
         (test_raw_volume_is_encrypted_and_never_formatted,),
         (test_shared_volume_migrates_with_one_writer,),
         (test_file_system_is_checked_before_it_is_mounted,),

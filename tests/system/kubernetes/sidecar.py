@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """Stands in for the CSI sidecars, in the manifest's pods and with their account. Arguments: IMAGE OPTION...
 
-Like them, it waits for the driver to be ready, stands for election, and exits when it loses the driver.
+Like them, it waits for the driver to be ready and stands for election. It notices that it has lost the driver only at
+its next call, and renews its lease until then. It exits without giving the lease up, also when it loses that.
 """
 import concurrent.futures
 import json
@@ -10,6 +11,7 @@ import signal
 import socket
 import ssl
 import sys
+import threading
 import time
 import urllib.request
 
@@ -20,13 +22,21 @@ from client import MIB, Client, creation, file_system, pairs
 ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount/"
 STORAGE = "/apis/storage.k8s.io/v1/"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/xbd-csi/leases"
-LEASE_S = 15
+LEASE_S, RENEW_S = 15, 10
+NODE_ID = "csi.alpha.kubernetes.io/node-id"
 
 role = sys.argv[1]
 options = dict(word.partition("=")[::2] for word in sys.argv[2:])
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 driver = Client(options["--csi-address"])
 name = driver.call("GetPluginInfo").name
+connected = os.stat(options["--csi-address"]).st_ctime_ns
+
+
+def call(method, **fields):
+    if not os.path.exists(options["--csi-address"]) or os.stat(options["--csi-address"]).st_ctime_ns != connected:
+        sys.exit("lost the connection to the driver")
+    return driver.call(method, **fields)
 
 
 def api(path, method="GET", body=None):
@@ -60,8 +70,8 @@ def create(claim):
     spec, volume_name = claim["spec"], "pvc-" + claim["metadata"]["uid"]
     size = spec["resources"]["requests"]["storage"]
     parameters = pairs(**api(STORAGE + "storageclasses/" + spec["storageClassName"])["parameters"])
-    volume = driver.call("CreateVolume", **creation(volume_name, int(size.removesuffix("Mi")) * MIB, file_system(),
-                                                    parameters=parameters)).volume
+    volume = call("CreateVolume", **creation(volume_name, int(size.removesuffix("Mi")) * MIB, file_system(),
+                                             parameters=parameters)).volume
     pv = {"accessModes": spec["accessModes"], "storageClassName": spec["storageClassName"], "capacity": {"storage": size},
           "claimRef": {key: claim["metadata"][key] for key in ("namespace", "name", "uid")},
           "csi": {"driver": name, "volumeHandle": volume.volume_id, "fsType": options["--default-fstype"]}}
@@ -77,7 +87,7 @@ def provision():
             create(claim)
     for pv in api("/api/v1/persistentvolumes")["items"]:
         if pv["status"]["phase"] == "Released":
-            driver.call("DeleteVolume", id=pv["spec"]["csi"]["volumeHandle"])
+            call("DeleteVolume", id=pv["spec"]["csi"]["volumeHandle"])
             api("/api/v1/persistentvolumes/" + pv["metadata"]["name"], "DELETE")
 
 
@@ -86,13 +96,13 @@ def attach():
         metadata, spec = attachment["metadata"], attachment["spec"]
         path, volume = STORAGE + "volumeattachments/" + metadata["name"], spec["source"]["persistentVolumeName"]
         if "deletionTimestamp" in metadata:
-            driver.call("ControllerUnpublishVolume", volume_id=volume, node_id=metadata["annotations"]["node"])
+            call("ControllerUnpublishVolume", volume_id=volume, node_id=metadata["annotations"][NODE_ID])
             api(path, "PATCH", {"metadata": {"finalizers": None}})
         elif not attachment["status"]["attached"]:
             for node in api(STORAGE + "csinodes/" + spec["nodeName"])["spec"]["drivers"] or []:
-                api(path, "PATCH", {"metadata": {"finalizers": ["test/attacher"], "annotations": {"node": node["nodeID"]}}})
-                driver.call("ControllerPublishVolume", volume_id=volume, node_id=node["nodeID"],
-                            volume_capability=file_system())
+                api(path, "PATCH", {"metadata": {"finalizers": ["test/attacher"], "annotations": {NODE_ID: node["nodeID"]}}})
+                call("ControllerPublishVolume", volume_id=volume, node_id=node["nodeID"],
+                     volume_capability=file_system())
                 api(path + "/status", "PATCH", {"status": {"attached": True}})
 
 
@@ -106,14 +116,27 @@ def is_leader(first_seen):
     return api(f"{LEASES}/{role}", "PUT", lease)
 
 
-def serve(work):
-    connected, first_seen = os.stat(options["--csi-address"]), {}
-    while not driver.call("Probe").ready.value:
-        time.sleep(1)
-    while os.stat(options["--csi-address"]).st_ctime_ns == connected.st_ctime_ns:
+def keep_lease(leads):
+    first_seen, renewed = {}, None
+    while not renewed or time.monotonic() - renewed < RENEW_S:
         try:
             if is_leader(first_seen):
-                work()
+                renewed = time.monotonic()
+                leads.set()
+        except OSError as error:
+            print(error, flush=True)
+        time.sleep(2)
+    os._exit(1)
+
+
+def serve(work):
+    leads = threading.Event()
+    while not call("Probe").ready.value:
+        time.sleep(1)
+    threading.Thread(target=keep_lease, args=[leads], daemon=True).start()
+    while leads.wait():
+        try:
+            work()
         except (OSError, grpc.RpcError) as error:
             print(error, flush=True)
         time.sleep(2)

@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "platform/csi/api.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "platform/csi/objects.h"
 #include "sys/config/json_input.h"
 
 #define TIMEOUT_S      15
-#define LINE_MAX_BYTES 1024
+#define LINE_MAX_BYTES 4096
+#define TOKEN_MAX      3072
+#define PAGE_ITEMS     250
 
 static FILE *connect_proxy(const char *path)
 {
@@ -49,7 +53,7 @@ static bool send_request(int fd, const char *method, const char *path, const jso
 	       send(fd, json_string_value(request), size, MSG_NOSIGNAL) == (ssize_t)size;
 }
 
-/* Room for a list of all nodes, volumes or pods of a large cluster. */
+/* Room for a page of large objects. */
 static const struct json_limit reply_limit = {256u << 20, 4000000};
 
 /* Returns the HTTP status, or 0. */
@@ -91,11 +95,64 @@ int api_request(struct call *c, const char *method, json_t *body, json_t **reply
 			    "container \"api\"");
 	if (status / 100 != 2)
 		return FAIL(c,
-			    IS_ANY(get_text(received, "reason"), "Conflict", "NotFound")
+			    IS_ANY(get_text(received, "reason"), "AlreadyExists", "Conflict",
+				   "NotFound")
 				    ? GRPC_ABORTED
 				    : GRPC_UNAVAILABLE,
 			    "%s %s: %s", method, path, get_text(received, "message"));
 	if (reply)
 		*reply = json_incref(received);
 	return GRPC_OK;
+}
+
+/* False: it does not fit. */
+static bool escape_token(const char *token, char out[TOKEN_MAX])
+{
+	size_t at = 0;
+
+	for (*out = 0; *token && at + sizeof("%00") <= TOKEN_MAX; token++)
+		at += (size_t)snprintf(out + at, TOKEN_MAX - at,
+				       isalnum((unsigned char)*token) ? "%c" : "%%%02X",
+				       (unsigned char)*token);
+	return !*token;
+}
+
+int api_list(struct call *c, json_t **list, const char *collection, const char *query)
+{
+	json_auto_t *all = json_pack("{s:[]}", "items");
+	char token[TOKEN_MAX] = "";
+
+	do {
+		json_auto_t *page = NULL;
+		int code = API_GET(c, &page, "%s?limit=%d%s%s%s", collection, PAGE_ITEMS, query,
+				   *token ? "&continue=" : "", token);
+
+		if (code)
+			return code;
+		if (json_array_extend(AT(all, "items"), AT(page, "items")) ||
+		    !escape_token(TEXT_AT(page, "metadata", "continue"), token))
+			return FAIL(c, GRPC_UNAVAILABLE, "GET %s: the reply is no list",
+				    collection);
+	} while (*token);
+	*list = json_incref(all);
+	return GRPC_OK;
+}
+
+int api_post_warning(struct call *c, const struct api_warning *w)
+{
+	const char *space = get_text(w->subject, "namespace");
+	json_t *subject = json_pack(
+		"{s:s, s:s, s:s, s:s, s:s}", "apiVersion", "v1", "kind", w->kind, "namespace",
+		space, "name", get_text(w->subject, "name"), "uid", get_text(w->subject, "uid"));
+	time_t now = time(NULL);
+	json_t *event;
+	char date[32];
+
+	(void)strftime(date, sizeof(date), "%FT%TZ", gmtime_r(&now, &(struct tm){0}));
+	event = json_pack("{s:{s:s}, s:{s:s}, s:o, s:s, s:s, s:s, s:s, s:s}", "metadata",
+			  w->name ? "name" : "generateName", w->name ?: "xbd-csi-", "source",
+			  "component", DRIVER_NAME, "involvedObject", subject, "type", "Warning",
+			  "reason", w->reason, "message", w->message, "firstTimestamp", date,
+			  "lastTimestamp", date);
+	return api_request(c, "POST", event, NULL, "/api/v1/namespaces/%s/events", space);
 }

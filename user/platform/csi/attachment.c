@@ -11,9 +11,9 @@
 
 #include "platform/csi/volumes.h"
 #include "sys/io/clock.h"
-#include "sys/io/file.h"
 
 #define UBLK_GROWS_SINCE "6.16"
+#define RUNNING_UNIT	 "/run/systemd/units/invocation:"
 #define GROW_TIMEOUT_MS	 10000
 #define GROW_BACKOFF_MS	 250
 
@@ -34,13 +34,13 @@ struct block_device attachment_find(const char *id)
 	return d;
 }
 
-/* "volume info" does not ask a standby. */
+/* "volume info" does not ask a standby, which a host becomes when it loses the volume. */
 int attachment_get_volume(struct call *c, const char *id, json_t **info)
 {
 	int code = volume_get(c, id, info);
 	json_t *status = NULL;
 
-	if (code || !attachment_find(id).is_shared)
+	if (code || !attachment_find(id).number)
 		return code;
 	code = run_xbd(c, &status, WORDS("status", id));
 	(void)json_array_extend(json_object_get(*info, "warnings"),
@@ -48,45 +48,43 @@ int attachment_get_volume(struct call *c, const char *id, json_t **info)
 	return status ? GRPC_OK : code;
 }
 
-static int control_unit(struct call *c, const char *verb, const char *id)
+static int control_unit(struct call *c, const char *verb, const char *unit)
 {
 	/* During a shutdown the unit is ordered to stop after the services that may wait for this.
 	 */
 	const char *mode = strcmp(verb, "stop") ? NULL : "--job-mode=ignore-dependencies";
-	char unit[XBD_NAME_MAX + 32];
-	int code;
+	int code = run_program(c, RUN_TIMEOUT_S, WORDS("systemctl", verb, unit, mode));
 
-	snprintf(unit, sizeof(unit), "xbd-csi-export@%s.service", id);
-	code = run_program(c, RUN_TIMEOUT_S, WORDS("systemctl", verb, unit, mode));
 	return code ? FAIL(c, code, "%s; see \"journalctl -u %s\" on the node", c->why, unit) : 0;
 }
 
-/* The unit reads this file. Without it, the export takes the volume over. */
-static int set_role(struct call *c, const char *id, bool is_shared)
+/* A volume that a driver up to 0.1.4 has staged keeps its own export until it is unstaged. */
+static int control_older_export(struct call *c, const char *verb, const char *id)
 {
-	char path[PATH_MAX];
-	struct new_file file;
-	int err;
+	char unit[XBD_NAME_MAX + 32], path[sizeof(unit) + sizeof(RUNNING_UNIT)];
+	struct stat st;
 
-	snprintf(path, sizeof(path), "%s/%s.role", c->settings->state_dir, id);
-	if (!is_shared)
-		return unlink(path) && errno != ENOENT ? call_fail_errno(c, "remove", path)
-						       : GRPC_OK;
-	err = file_begin(&file, AT_FDCWD, path, NULL, 0600);
-	if (!err) {
-		fputs("XBD_CSI_ROLE=--standby\n", file.out);
-		err = file_commit(&file, FILE_NO_SYNC);
-	}
-	return err ? FAIL(c, GRPC_INTERNAL, "cannot write %s: %s", path, strerror(-err)) : GRPC_OK;
+	snprintf(unit, sizeof(unit), "xbd-csi-export@%s.service", id);
+	snprintf(path, sizeof(path), RUNNING_UNIT "%s", unit);
+	return lstat(path, &st) ? GRPC_OK : control_unit(c, verb, unit);
 }
 
-static int map_volume(struct call *c, const char *id, bool is_shared, struct block_device *d)
+static void remove_older_role(const struct call *c, const char *id)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s.role", c->settings->state_dir, id);
+	(void)unlink(path);
+}
+
+/* option: NULL, "--shared" or "--take-over". */
+static int map_volume(struct call *c, const char *id, const char *option, struct block_device *d)
 {
 	struct utsname kernel;
 	bool ublk_grows = !uname(&kernel) && strverscmp(kernel.release, UBLK_GROWS_SINCE) >= 0;
 	int code = run_xbd(c, NULL,
-			   is_shared ? WORDS("map", id, "--shared")
-				     : WORDS("map", id, ublk_grows ? NULL : "--driver", "nbd"));
+			   ublk_grows ? WORDS("map", id, option)
+				      : WORDS("map", id, "--driver", "nbd", option));
 
 	*d = attachment_find(id);
 	return code ?: d->number ? GRPC_OK : FAIL(c, GRPC_INTERNAL, "volume %s has no device", id);
@@ -98,12 +96,15 @@ static int map_volume(struct call *c, const char *id, bool is_shared, struct blo
  */
 int attachment_open(struct call *c, const char *id, bool is_shared, struct block_device *d)
 {
-	int code = set_role(c, id, is_shared) ?: control_unit(c, "start", id);
+	int code = control_unit(c, "start", "xbd-volumes.service");
 	bool has_device = attachment_find(id).number;
 
 	if (code)
 		return code;
-	code = map_volume(c, id, is_shared, d);
+	code = map_volume(c, id, is_shared ? "--shared" : NULL, d);
+	/* Kubernetes has given up on the node that still uses the volume. */
+	if (code == GRPC_FAILED_PRECONDITION && !is_shared && !has_device)
+		code = host_check_attached(c, id) ?: map_volume(c, id, "--take-over", d);
 	/* A disconnected NBD device remains for as long as it is mounted or open. */
 	if (code == GRPC_UNAVAILABLE && has_device)
 		return GRPC_FAILED_PRECONDITION;
@@ -153,7 +154,10 @@ int attachment_close(struct call *c, const char *id)
 	struct block_device d = attachment_find(id);
 	int code = d.number ? unmap_volume(c, id, &d) : GRPC_OK;
 
-	return code ?: control_unit(c, "stop", id) ?: set_role(c, id, false);
+	code = code ?: control_older_export(c, "stop", id);
+	if (!code)
+		remove_older_role(c, id);
+	return code;
 }
 
 int attachment_grow(struct call *c, const char *id, int64_t size, struct block_device *d)
@@ -163,16 +167,16 @@ int attachment_grow(struct call *c, const char *id, int64_t size, struct block_d
 
 	if (d->size >= size)
 		return GRPC_OK;
-	/* An NBD connection keeps the size that it started with. I/O waits during the restart. */
-	code = d->is_ublk ? GRPC_OK : control_unit(c, "restart", id);
-	/* A standby is ready before it owns the volume. */
+	/* In those releases, an NBD connection keeps the size that it started with. */
+	code = d->is_ublk ? GRPC_OK : control_older_export(c, "restart", id);
+	/* Only the owner can resize a device. */
 	if (!code && d->is_shared)
-		code = run_xbd(c, NULL, WORDS("map", id, "--again", "--wait"));
+		code = run_xbd(c, NULL, WORDS("volume", "handover", id));
 	for (deadline = clock_now_ms() + GROW_TIMEOUT_MS; !code; clock_sleep_ms(GROW_BACKOFF_MS)) {
 		if (!attachment_find(id).number)
 			return FAIL(c, GRPC_FAILED_PRECONDITION, "this node has lost volume %s",
 				    id);
-		code = map_volume(c, id, d->is_shared, d);
+		code = map_volume(c, id, d->is_shared ? "--shared" : NULL, d);
 		if (d->size >= size)
 			break;
 		if (!code && clock_now_ms() > deadline)

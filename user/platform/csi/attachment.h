@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * A volume's export and block device on this host. The export is the host's unit
- * xbd-csi-export@VOLUME, so it does not depend on the driver.
+ * A volume's block device on this host. The host's export service serves it, so it does not depend
+ * on the driver.
  */
 #ifndef XBD_CSI_ATTACHMENT_H
 #define XBD_CSI_ATTACHMENT_H
@@ -18,7 +18,7 @@ struct block_device {
 };
 
 struct block_device attachment_find(const char *id);
-/* As volume_get(), with the warnings about a shared device. */
+/* As volume_get(), with the warnings about its device. */
 int attachment_get_volume(struct call *c, const char *id, json_t **info);
 /*
  * Fences the previous owner, or with is_shared becomes its standby, and maps the volume.

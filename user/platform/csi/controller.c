@@ -2,6 +2,7 @@
 /* The controller's methods for existing volumes, and capacity. */
 #include "platform/csi/methods.h"
 #include "platform/csi/parameters.h"
+#include "platform/csi/reconcile.h"
 #include "platform/csi/volumes.h"
 
 #define SHARED_NODES_MAX 2u /* the source and the target of a migration */
@@ -53,12 +54,11 @@ int controller_delete(struct call *c)
 	code = code ?: run_await_slot(c) ?: volume_get(c, id, &info);
 	if (code)
 		return code == GRPC_NOT_FOUND ? GRPC_OK : code;
-	if (*volume_attached_host(info))
+	if (volume_count_attached(info))
+		reconcile_volume(c, id, info, true);
+	if (volume_count_attached(info))
 		return FAIL(c, GRPC_FAILED_PRECONDITION, "volume %s is attached to node %s", id,
 			    volume_attached_host(info));
-	if (*get_text(info, "owner") || !strcmp(get_text(info, "state"), "open elsewhere"))
-		return FAIL(c, GRPC_FAILED_PRECONDITION,
-			    "volume %s is still exported: see \"xbd volume info %s\"", id, id);
 	code = release_snapshots(c, id, &has_rounds);
 	/* An interrupted deletion has no snapshots to list, and xbd checks for them too. */
 	if (!code || code == GRPC_UNAVAILABLE)
@@ -82,6 +82,8 @@ int controller_attach(struct call *c)
 		return code;
 	if (!host)
 		return FAIL(c, GRPC_NOT_FOUND, "no node \"%s\"", r->node_id);
+	if (volume_count_attached(info) && !volume_is_attached(info, host))
+		reconcile_volume(c, r->volume_id, info, false);
 	if (volume_is_attached(info, host))
 		return GRPC_OK;
 	if (capability_is_shared(r->volume_capability) &&
@@ -169,6 +171,27 @@ int controller_expand(struct call *c)
 		       WORDS("volume", "resize", r->volume_id, "--size", size,
 			     get_flag(info, "thin") ? "--thin" : NULL))
 		       ?: call_reply(c, &reply.base);
+}
+
+/* A change of the replicas may outlast the call, so it does not keep others from the volume. */
+int controller_modify(struct call *c)
+{
+	const Csi__Modify *r = c->request;
+	const char *words[WORDS_MAX] = {"volume", "set", r->volume_id};
+	struct parameters p = {0};
+	json_t *info = NULL;
+	int code = parameters_add_mutable(c, r->mutable_parameters, r->n_mutable_parameters, &p);
+	unsigned n = 3;
+
+	code = code ?: REQUIRE(c, *r->volume_id, "volume_id") ?: call_lock(c, "modify", r->volume_id);
+	code = code ?: volume_get(c, r->volume_id, &info);
+	if (code)
+		return code;
+	for (size_t i = 0; i < r->n_mutable_parameters && n + 2 < WORDS_MAX; i++) {
+		words[n++] = parameter_name_option(r->mutable_parameters[i]->key);
+		words[n++] = r->mutable_parameters[i]->value;
+	}
+	return n > 3 ? run_xbd(c, NULL, words) : GRPC_OK;
 }
 
 int controller_get_volume(struct call *c)

@@ -131,6 +131,8 @@ static int run_creation(struct creation *n, int64_t least, const char *const *co
 							 : "--sector-size=4096";
 	if (n->p.is_thin && !*n->parent.text)
 		*at = "--thin";
+	if (!n->p.is_thin && *n->parent.text)
+		*at = "--reserve";
 	code = run_xbd(n->c, NULL, words);
 	return code == GRPC_ALREADY_EXISTS && n->existing ? GRPC_OK : code;
 }
@@ -212,18 +214,28 @@ static int set_limits(struct creation *n)
 			     bandwidth));
 }
 
+/* Those of a VolumeAttributesClass prevail. */
+static int parse_parameters(struct creation *n)
+{
+	const Csi__Create *r = n->request;
+	int code = parameters_parse(n->c, r->parameters, r->n_parameters, &n->p);
+
+	if (code)
+		return code;
+	return parameters_add_mutable(n->c, r->mutable_parameters, r->n_mutable_parameters, &n->p);
+}
+
 static int check_request(struct creation *n)
 {
 	const Csi__Create *r = n->request;
+	struct call *c = n->c;
 	int64_t size;
 
-	if (r->n_mutable_parameters)
-		return FAIL(n->c, GRPC_INVALID_ARGUMENT, "mutable parameters are not supported");
-	return REQUIRE(n->c, *r->name, "name")
-		       ?: REQUIRE(n->c, r->n_volume_capabilities, "volume_capabilities")
-		       ?: capabilities_check(n->c, r->volume_capabilities, r->n_volume_capabilities)
-		       ?: parameters_parse(n->c, r->parameters, r->n_parameters, &n->p)
-		       ?: range_choose(n->c, r->capacity_range, 0, &size);
+	return REQUIRE(c, *r->name, "name")
+		       ?: REQUIRE(c, r->n_volume_capabilities, "volume_capabilities")
+		       ?: capabilities_check(c, r->volume_capabilities, r->n_volume_capabilities)
+		       ?: parse_parameters(n)
+		       ?: range_choose(c, r->capacity_range, 0, &size);
 }
 
 int controller_create(struct call *c)

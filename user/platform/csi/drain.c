@@ -116,3 +116,28 @@ struct drain_verdict drain_judge(const struct drain_input *in, const json_t *nod
 	}
 	return v;
 }
+
+/* By hosts, because it still reaches its own stores when its NIC has failed. */
+static bool misses_most_servers(const json_t *status)
+{
+	json_auto_t *all = json_object(), *reached = json_object();
+
+	FOR_ITEMS (store, AT(status, "cluster", "nodes")) {
+		const char *host = get_text(store, *get_text(store, "host") ? "host" : "name");
+
+		json_object_set_new(all, host, json_true());
+		if (!IS_ANY(get_text(store, "state"), "no answer", "unknown"))
+			json_object_set_new(reached, host, json_true());
+	}
+	return 2 * json_object_size(reached) < json_object_size(all);
+}
+
+const char *drain_find_own_problem(const json_t *status)
+{
+	if (!AT(status, "cluster") ||
+	    items_find(AT(status, "warnings"), "code", "METADATA_UNAVAILABLE"))
+		return "xbd's metadata is unavailable: see \"xbd status\"";
+	return misses_most_servers(status)
+		       ? "most of xbd's servers do not respond: see \"xbd status\""
+		       : NULL;
+}

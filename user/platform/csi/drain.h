@@ -28,6 +28,11 @@ struct drain_verdict {
 };
 
 struct drain_verdict drain_judge(const struct drain_input *in, const json_t *node);
+/*
+ * Why this host cannot be a controller, or NULL. Its verdicts would then be about itself, and it
+ * could create no volume.
+ */
+const char *drain_find_own_problem(const json_t *status);
 /* False for a pod that is being deleted. */
 bool drain_is_guard_of(const json_t *pod, const json_t *node);
 

@@ -106,10 +106,24 @@ static bool would_be_replaced(const json_t *pod)
 	return false;
 }
 
-static bool may_delete(const struct failover_input *in, const json_t *pod)
+bool failover_has_deleted(const json_t *pod)
 {
 	const json_t *grace = AT(pod, "metadata", "deletionGracePeriodSeconds");
-	bool awaits_finalizer = grace && !json_integer_value(grace), has_claim = false;
+
+	return grace && !json_integer_value(grace);
+}
+
+static bool is_left_to_do(const json_t *pod)
+{
+	const char *reason = get_text(object_condition(pod, "DisruptionTarget"), "reason");
+
+	return !pod_has_ended(pod) ||
+	       (!strcmp(reason, FAILOVER_REASON) && !failover_has_deleted(pod));
+}
+
+static bool may_delete(const struct failover_input *in, const json_t *pod)
+{
+	bool has_claim = false;
 
 	FOR_ITEMS (source, AT(pod, "spec", "volumes")) {
 		if (needs_no_fence(source))
@@ -118,7 +132,7 @@ static bool may_delete(const struct failover_input *in, const json_t *pod)
 			return false;
 		has_claim = true;
 	}
-	return has_claim && would_be_replaced(pod) && !pod_has_ended(pod) && !awaits_finalizer;
+	return has_claim && would_be_replaced(pod) && is_left_to_do(pod);
 }
 
 json_t *failover_list_pods(const struct failover_input *in)

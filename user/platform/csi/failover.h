@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #define FAILOVER_SILENCE_MS 20000 /* outlasts the restart of an export or of the stores */
+#define FAILOVER_REASON	    "DeletionByXbdFailover" /* of the pod's condition DisruptionTarget */
 
 struct failover_input {
 	const json_t *node;
@@ -26,8 +27,10 @@ struct failover_input {
 json_t *failover_track(const json_t *before, const json_t *status, int64_t now_ms);
 /* Can there be anything to do? Needs none of the lists. */
 bool failover_is_due(const struct failover_input *in);
-/* New arrays: the pods to delete, and what remains of the node's status.volumesInUse. */
+/* New arrays: the pods to end and delete, and what remains of the node's status.volumesInUse. */
 json_t *failover_list_pods(const struct failover_input *in);
 json_t *failover_list_in_use(const struct failover_input *in);
+/* Only a finalizer keeps the pod. */
+bool failover_has_deleted(const json_t *pod);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the driver reports about itself, to the sidecars and to the kubelet. */
 #include "base/version.h"
+#include "platform/csi/drain.h"
 #include "platform/csi/methods.h"
 #include "platform/csi/volumes.h"
 
@@ -51,7 +52,8 @@ int controller_get_capabilities(struct call *c)
 		CONTROLLER_GET_CAPACITY,	 CONTROLLER_CREATE_DELETE_SNAPSHOT,
 		CONTROLLER_LIST_SNAPSHOTS,	 CONTROLLER_CLONE_VOLUME,
 		CONTROLLER_EXPAND_VOLUME,	 CONTROLLER_VOLUME_CONDITION,
-		CONTROLLER_GET_VOLUME,		 CONTROLLER_SINGLE_NODE_MULTI_WRITER};
+		CONTROLLER_GET_VOLUME,		 CONTROLLER_SINGLE_NODE_MULTI_WRITER,
+		CONTROLLER_MODIFY_VOLUME};
 
 	return reply_features(c, types, COUNT(types), NULL);
 }
@@ -70,10 +72,12 @@ int identity_probe(struct call *c)
 {
 	Csi__ProbeReply reply = CSI__PROBE_REPLY__INIT;
 	Csi__Number ready = CSI__NUMBER__INIT;
+	json_t *status = NULL;
 
 	if (run_xbd(c, NULL, WORDS("config", "show")))
 		return GRPC_FAILED_PRECONDITION;
-	ready.value = !host_check_metadata(c);
+	(void)run_xbd(c, &status, WORDS("status"));
+	ready.value = !drain_find_own_problem(status);
 	reply.ready = &ready;
 	return call_reply(c, &reply.base);
 }

@@ -37,8 +37,8 @@ static const char usage[] =
 	"  --config FILE          configuration file for the xbd command\n"
 	"  --state-dir DIR        directory for locks and keys; default: /run/xbd-csi\n"
 	"  --verbose              also log successful calls\n"
-	"  --may-export VOLUME    for the export units: exit with 0 if the volume is attached to\n"
-	"                         this host, else remove its block device and exit with 1\n"
+	"  --may-export VOLUME    for older drivers' units: exit with 0 if the volume is attached\n"
+	"                         to this host, else remove its block device and exit with 1\n"
 	"  --help, --version\n";
 
 static const struct option options[] = {{"endpoint", required_argument, NULL, 'e'},

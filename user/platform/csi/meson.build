@@ -19,15 +19,16 @@ csi_libs = declare_dependency(sources: csi_messages[1], include_directories: [in
 csi_parser = declare_dependency(dependencies: csi_libs,
     link_with: static_library('xbd_csi_parser', csi_parser_src, csi_messages[0], dependencies: csi_libs))
 
-csi_decisions_src = files('drain.c', 'failover.c')
+csi_decisions_src = files('claims.c', 'drain.c', 'failover.c')
 xbd_csi = executable('xbd-csi', 'attachment.c', 'controller.c', 'create.c', 'filesystem.c', 'identity.c', 'main.c',
-    'mounts.c', 'node.c', 'run.c', 'server.c', 'snapshots.c', 'volumes.c', 'api.c', 'watcher.c', csi_decisions_src,
-    dependencies: [csi_parser, device, dep_blkid, dep_jansson], install: true)
+    'mounts.c', 'node.c', 'run.c', 'server.c', 'snapshots.c', 'volumes.c', 'api.c', 'reconcile.c', 'watcher.c',
+    csi_decisions_src, dependencies: [csi_parser, device, dep_blkid, dep_jansson], install: true)
 
 install_data('../../../scripts/kubernetes/xbd.yaml', '../../../scripts/kubernetes/snapshot-class.yaml',
     install_dir: get_option('datadir') / 'xbd-csi')
 configure_file(input: '../systemd/xbd-csi.service.in', output: 'xbd-csi.service', configuration: unit_paths,
     install: true, install_dir: systemd_dir)
+# For the drivers of older releases, which may run in pods.
 configure_file(input: '../systemd/xbd-export@.service.in', output: 'xbd-csi-export@.service',
     configuration: unit_paths + {'role': 'CSI export', 'start_timeout': '60',
         'options': '$XBD_CSI_ROLE --volume-key /run/xbd-csi/keys/',

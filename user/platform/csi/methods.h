@@ -23,6 +23,7 @@
 	X(CONTROLLER "ValidateVolumeCapabilities", validate, controller_validate)                  \
 	X(CONTROLLER "GetCapacity", capacity, controller_get_capacity)                             \
 	X(CONTROLLER "ControllerExpandVolume", expand, controller_expand)                          \
+	X(CONTROLLER "ControllerModifyVolume", modify, controller_modify)                          \
 	X(CONTROLLER "ControllerGetVolume", id, controller_get_volume)                             \
 	X(CONTROLLER "CreateSnapshot", take_snapshot, controller_create_snapshot)                  \
 	X(CONTROLLER "DeleteSnapshot", id, controller_delete_snapshot)                             \

@@ -103,8 +103,9 @@ bool mount_options_parse(const Csi__Capability *capability, struct mount_options
 	bool fits;
 
 	*o = (struct mount_options){0};
-	/* A clone has the UUID of its parent. */
-	fits = strcmp(capability_fs(capability), "xfs") || add_options("nouuid", o);
+	/* A later "nodiscard" prevails. A clone has the UUID of its parent. */
+	fits = add_options(strcmp(capability_fs(capability), "xfs") ? "discard" : "discard,nouuid",
+			   o);
 	for (size_t i = 0; fits && mount && i < mount->n_mount_flags; i++)
 		fits = add_options(mount->mount_flags[i], o);
 	if (capability->access_mode->value == SINGLE_NODE_READER_ONLY)

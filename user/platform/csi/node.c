@@ -35,7 +35,7 @@ static bool is_served_here(const char *id, const json_t *info)
 	return !strcmp(get_text(info, "state"), "exported here");
 }
 
-/* The export restarts for this, which the device on the target of a migration would not survive. */
+/* It takes the volume to this node, which would fence the source of a migration. */
 static int grow_device(struct call *c, const char *id, const json_t *info, struct block_device *d)
 {
 	if (d->size < get_number(info, "size") && volume_count_attached(info) > 1)
@@ -103,7 +103,7 @@ static int stage(struct call *c, const Csi__Stage *r, const json_t *info)
 }
 
 /*
- * The kubelet does not unstage a volume after these errors, and an export that kept running would
+ * The kubelet does not unstage a volume after these errors, and a device that is left would
  * prevent its deletion. FAILED_PRECONDITION also means that an earlier staging is useless now.
  */
 static bool needs_rollback(int code, bool was_mounted)

@@ -78,6 +78,32 @@ int parameters_parse(struct call *c, Csi__Pair *const *pairs, size_t n, struct p
 	return GRPC_OK;
 }
 
+const char *parameter_name_option(const char *key)
+{
+	static const char *const names[][2] = {{"replicas", "--replicas"},
+					       {"witness", "--witness"},
+					       {"maxIops", "--max-iops"},
+					       {"maxBandwidth", "--max-bandwidth"}};
+
+	for (size_t i = 0; i < COUNT(names); i++)
+		if (!strcmp(key, names[i][0]))
+			return names[i][1];
+	return NULL;
+}
+
+int parameters_add_mutable(struct call *c, Csi__Pair *const *pairs, size_t n, struct parameters *p)
+{
+	for (size_t i = 0; i < n; i++)
+		if (parameter_name_option(pairs[i]->key)
+			    ? parse_pair(c, pairs[i]->key, pairs[i]->value, p)
+			    : SET_WHY(c->why, -1,
+				      "cannot be changed; use replicas, witness, maxIops or "
+				      "maxBandwidth"))
+			return FAIL(c, GRPC_INVALID_ARGUMENT, "parameter %s: %s", pairs[i]->key,
+				    c->why);
+	return GRPC_OK;
+}
+
 const char *capability_fs(const Csi__Capability *capability)
 {
 	return capability->mount && *capability->mount->fs_type ? capability->mount->fs_type

@@ -19,6 +19,9 @@ struct parameters {
 /* Kubernetes adds keys of its own, such as the name of the claim. */
 bool parameter_is_foreign(const char *key);
 int parameters_parse(struct call *c, Csi__Pair *const *pairs, size_t n, struct parameters *p);
+/* The option of "xbd volume set" for a parameter of a VolumeAttributesClass; NULL = it is none. */
+const char *parameter_name_option(const char *key);
+int parameters_add_mutable(struct call *c, Csi__Pair *const *pairs, size_t n, struct parameters *p);
 
 int capability_check(struct call *c, const Csi__Capability *capability);
 int capabilities_check(struct call *c, Csi__Capability *const *list, size_t n);

@@ -48,29 +48,40 @@ bool volume_is_attached(const json_t *info, const char *host)
 	return false;
 }
 
-static void append_host(char list[HOSTS_TEXT_MAX], const char *host)
+static const char *join_hosts(const json_t *hosts, char list[HOSTS_TEXT_MAX], const char *none)
 {
-	size_t at = strlen(list);
+	size_t at = 0;
 
-	snprintf(list + at, HOSTS_TEXT_MAX - at, "%s%s", at ? "," : "", host);
+	for (size_t i = 0; i < json_array_size(hosts) && at < HOSTS_TEXT_MAX; i++)
+		at += (size_t)snprintf(list + at, HOSTS_TEXT_MAX - at, "%s%s", at ? "," : "",
+				       json_string_value(json_array_get(hosts, i)) ?: "");
+	return at ? list : none;
+}
+
+int volume_set_hosts(struct call *c, const char *id, const json_t *info, const json_t *hosts)
+{
+	char list[HOSTS_TEXT_MAX], expect[HOSTS_TEXT_MAX + 16];
+
+	snprintf(expect, sizeof(expect), "--expect=%s",
+		 join_hosts(json_object_get(info, "standbys"), list, "-"));
+	return run_xbd(c, NULL,
+		       WORDS("volume", "standby", id, join_hosts(hosts, list, "--none"), expect,
+			     "--no-start"));
 }
 
 int volume_change_hosts(struct call *c, const char *id, const json_t *info, const char *removed,
 			const char *added)
 {
-	char old[HOSTS_TEXT_MAX] = "", hosts[HOSTS_TEXT_MAX] = "", expect[HOSTS_TEXT_MAX + 16];
+	json_auto_t *hosts = json_array();
+	int err = 0;
 
-	for (size_t i = 0; i < volume_count_attached(info); i++) {
-		append_host(old, get_host(info, i));
+	for (size_t i = 0; i < volume_count_attached(info); i++)
 		if (!removed || (*removed && strcmp(get_host(info, i), removed)))
-			append_host(hosts, get_host(info, i));
-	}
+			err |= json_array_append_new(hosts, json_string(get_host(info, i)));
 	if (added)
-		append_host(hosts, added);
-	snprintf(expect, sizeof(expect), "--expect=%s", *old ? old : "-");
-	return run_xbd(
-		c, NULL,
-		WORDS("volume", "standby", id, *hosts ? hosts : "--none", expect, "--no-start"));
+		err |= json_array_append_new(hosts, json_string(added));
+	return err ? FAIL(c, GRPC_RESOURCE_EXHAUSTED, "out of memory")
+		   : volume_set_hosts(c, id, info, hosts);
 }
 
 bool volume_has_warning(const json_t *info, const char *code)
@@ -186,7 +197,7 @@ int host_get_name(struct call *c, struct name *host)
 	return GRPC_OK;
 }
 
-int host_check_metadata(struct call *c)
+static int host_check_metadata(struct call *c)
 {
 	return run_xbd(c, NULL, WORDS("volume", "list", "--brief"));
 }

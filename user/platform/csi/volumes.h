@@ -21,6 +21,8 @@ bool volume_is_attached(const json_t *info, const char *host);
  */
 int volume_change_hosts(struct call *c, const char *id, const json_t *info, const char *removed,
 			const char *added);
+/* The same for a whole list. */
+int volume_set_hosts(struct call *c, const char *id, const json_t *info, const json_t *hosts);
 bool volume_has_warning(const json_t *info, const char *code);
 /* Has another host fenced this host's export or device? */
 bool volume_is_fenced_here(const json_t *info);
@@ -40,7 +42,6 @@ int snapshot_remove(struct call *c, const char *volume, const char *name);
 
 /* The name under which xbd knows this host. */
 int host_get_name(struct call *c, struct name *host);
-int host_check_metadata(struct call *c);
 /* FAILED_PRECONDITION unless this host has joined a cluster. etcd need not respond. */
 int host_check_member(struct call *c);
 /* Of all members and all volumes. NULL in a pod, whose manifest knows no topology. */

@@ -2,17 +2,19 @@
 #include "platform/csi/watcher.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 #include "platform/csi/api.h"
 #include "platform/csi/drain.h"
 #include "platform/csi/failover.h"
 #include "platform/csi/objects.h"
+#include "platform/csi/reconcile.h"
 #include "platform/csi/volumes.h"
 #include "sys/io/clock.h"
 
-#define PAUSE_MS  5000
-#define RESIGN_MS 30000
+#define PAUSE_MS     5000
+#define RESIGN_MS    30000
+#define GAP_MS	     30000 /* between two surveys; an owner could have been back for longer */
+#define RECONCILE_MS 15000
 
 /* As in scripts/kubernetes/xbd.yaml. */
 #define OWN_PODS    "/api/v1/namespaces/xbd-csi/pods"
@@ -20,8 +22,9 @@
 
 struct watcher {
 	struct call call;
-	json_t *silent;
-	int64_t surveyed_ms; /* when the metadata last responded; 0 = never */
+	json_t *silent, *posted;
+	int64_t surveyed_ms; /* when this host could last serve; 0 = never */
+	int64_t reconcile_at;
 };
 
 /* Takes the reference of `patch`, which applies only if the object has not changed. */
@@ -47,26 +50,38 @@ static int delete_pod(struct call *c, const json_t *pod)
 			   TEXT_AT(pod, "metadata", "namespace"), NAME_OF(pod));
 }
 
-static int report_failover(struct call *c, const json_t *pod)
+/* As Kubernetes' own cleanup does: a Job's finalizer waits for this phase, and its policy for the
+ * condition. */
+static int mark_failed(struct call *c, const json_t *pod, const char *text)
 {
-	const char *space = TEXT_AT(pod, "metadata", "namespace");
-	json_t *text =
-		json_sprintf("deleted pod %s/%s: node %s responds neither to Kubernetes nor to xbd",
-			     space, NAME_OF(pod), TEXT_AT(pod, "spec", "nodeName"));
-	json_t *subject = json_pack("{s:s, s:s, s:s, s:s, s:O}", "apiVersion", "v1", "kind", "Pod",
-				    "namespace", space, "name", NAME_OF(pod), "uid",
-				    AT(pod, "metadata", "uid"));
-	time_t now = time(NULL);
-	json_t *event;
-	char date[32];
+	json_auto_t *collection =
+		json_sprintf("/api/v1/namespaces/%s/pods", TEXT_AT(pod, "metadata", "namespace"));
 
+	return patch_status(c, text_of(collection), pod,
+			    json_pack("{s:{s:s, s:[{s:s, s:s, s:s, s:s}]}}", "status", "phase",
+				      "Failed", "conditions", "type", "DisruptionTarget", "status",
+				      "True", "reason", FAILOVER_REASON, "message", text));
+}
+
+static int evict_pod(struct call *c, const json_t *pod)
+{
+	json_auto_t *text =
+		json_sprintf("deleted pod %s/%s: node %s responds neither to Kubernetes nor to xbd",
+			     TEXT_AT(pod, "metadata", "namespace"), NAME_OF(pod),
+			     TEXT_AT(pod, "spec", "nodeName"));
+	int code = pod_has_ended(pod) ? GRPC_OK : mark_failed(c, pod, text_of(text));
+
+	/* Older manifests permit only the deletion. */
+	if (code == GRPC_ABORTED || failover_has_deleted(pod))
+		return code;
+	code = delete_pod(c, pod);
+	if (code)
+		return code;
 	fprintf(stderr, "xbd-csi: %s\n", text_of(text));
-	(void)strftime(date, sizeof(date), "%FT%TZ", gmtime_r(&now, &(struct tm){0}));
-	event = json_pack("{s:{s:s}, s:{s:s}, s:o, s:s, s:s, s:o, s:s, s:s}", "metadata",
-			  "generateName", "xbd-csi-", "source", "component", DRIVER_NAME,
-			  "involvedObject", subject, "type", "Warning", "reason", "Failover",
-			  "message", text, "firstTimestamp", date, "lastTimestamp", date);
-	return api_request(c, "POST", event, NULL, "/api/v1/namespaces/%s/events", space);
+	return api_post_warning(c, &(struct api_warning){.kind = "Pod",
+							 .subject = AT(pod, "metadata"),
+							 .reason = "Failover",
+							 .message = text_of(text)});
 }
 
 /*
@@ -77,15 +92,18 @@ static int report_failover(struct call *c, const json_t *pod)
 static int fail_over(struct watcher *w, const json_t *node)
 {
 	struct failover_input in = {.node = node, .silent = w->silent, .now_ms = w->surveyed_ms};
-	json_auto_t *pods = NULL, *volumes = NULL, *classes = NULL, *leaving = NULL;
+	json_auto_t *pods = NULL, *volumes = NULL, *classes = NULL, *leaving = NULL, *query = NULL;
 	struct call *c = &w->call;
 	int code;
 
 	if (!failover_is_due(&in))
 		return GRPC_OK;
-	code = API_GET(c, &pods, "/api/v1/pods?fieldSelector=spec.nodeName=%s", NAME_OF(node))
-		?: API_GET(c, &volumes, "/api/v1/persistentvolumes")
-		?: API_GET(c, &classes, "/apis/storage.k8s.io/v1/storageclasses");
+	query = json_sprintf("&fieldSelector=spec.nodeName=%s", NAME_OF(node));
+	if (!query)
+		return FAIL(c, GRPC_RESOURCE_EXHAUSTED, "out of memory");
+	code = api_list(c, &pods, "/api/v1/pods", text_of(query))
+		?: api_list(c, &volumes, "/api/v1/persistentvolumes", "")
+		?: api_list(c, &classes, "/apis/storage.k8s.io/v1/storageclasses", "");
 	in.pods = pods;
 	in.volumes = volumes;
 	in.classes = classes;
@@ -97,7 +115,7 @@ static int fail_over(struct watcher *w, const json_t *node)
 		return code;
 	leaving = failover_list_pods(&in);
 	FOR_ITEMS (pod, leaving)
-		code = delete_pod(c, pod) ?: report_failover(c, pod) ?: code;
+		code = evict_pod(c, pod) ?: code;
 	return code;
 }
 
@@ -198,16 +216,23 @@ static int guard_servers(struct call *c, const json_t *status, const json_t *nod
 }
 
 /*
- * FAILED_PRECONDITION without the metadata. The gates are then closed, but not again after the
- * driver's restart, so that a watcher which still has the metadata prevails.
+ * FAILED_PRECONDITION if this host cannot serve. The gates are then closed, but not again after the
+ * driver's restart, so that a watcher which can serve prevails.
  */
 static int survey(struct watcher *w, const json_t *guards, json_t **status)
 {
-	static const char problem[] = "xbd's metadata is unavailable: see \"xbd status\"";
+	json_auto_t *before = w->silent;
+	const char *problem;
+	int64_t now_ms;
 
-	(void)run_xbd(&w->call, status, WORDS("status"));
-	if (AT(*status, "cluster") && !volume_has_warning(*status, "METADATA_UNAVAILABLE")) {
-		w->surveyed_ms = clock_now_ms();
+	(void)run_xbd(&(struct call){.settings = w->call.settings}, status, WORDS("status"));
+	problem = drain_find_own_problem(*status);
+	now_ms = clock_now_ms();
+	w->silent = NULL;
+	if (!problem) {
+		w->silent = failover_track(now_ms - w->surveyed_ms <= GAP_MS ? before : NULL,
+					   *status, now_ms);
+		w->surveyed_ms = now_ms;
 		return GRPC_OK;
 	}
 	FOR_ITEMS (pod, AT(guards, "items"))
@@ -219,18 +244,24 @@ static int survey(struct watcher *w, const json_t *guards, json_t **status)
 /* The guards are read first, so that none is judged by what was true before it existed. */
 static int run_round(struct watcher *w)
 {
-	json_auto_t *guards = NULL, *status = NULL, *nodes = NULL, *before = w->silent;
+	json_auto_t *guards = NULL, *status = NULL, *nodes = NULL;
 	struct call *c = &w->call;
-	int code = API_GET(c, &guards, OWN_PODS "?labelSelector=app=xbd-csi-guard")
-		?: survey(w, guards, &status)
-		?: API_GET(c, &nodes, "/api/v1/nodes?labelSelector=" MEMBER_LABEL);
+	int code = api_list(c, &guards, OWN_PODS, "&labelSelector=app=xbd-csi-guard");
+	int lacks_input = code == GRPC_NOT_FOUND ? code : survey(w, guards, &status);
 
-	w->silent = code ? NULL : failover_track(before, status, w->surveyed_ms);
-	if (code)
-		return code;
+	if (!lacks_input)
+		lacks_input = api_list(c, &nodes, "/api/v1/nodes", "&labelSelector=" MEMBER_LABEL);
+	if (lacks_input)
+		return lacks_input;
 	FOR_ITEMS (node, AT(nodes, "items"))
 		code = fail_over(w, node) ?: code;
-	return guard_servers(c, status, nodes, guards) ?: code;
+	if (guards)
+		code = guard_servers(c, status, nodes, guards) ?: code;
+	if (clock_now_ms() < w->reconcile_at)
+		return code;
+	code = reconcile_all(c, status, &w->posted) ?: code;
+	w->reconcile_at = clock_now_ms() + RECONCILE_MS;
+	return code;
 }
 
 int watcher_run(void *settings)

@@ -21,6 +21,7 @@ METHODS = {
     "ValidateVolumeCapabilities": ("csi.v1.Controller", pb.Validate, pb.ValidateReply),
     "GetCapacity": ("csi.v1.Controller", pb.Capacity, pb.Number),
     "ControllerExpandVolume": ("csi.v1.Controller", pb.Expand, pb.ExpandReply),
+    "ControllerModifyVolume": ("csi.v1.Controller", pb.Modify, pb.Empty),
     "ControllerGetVolume": ("csi.v1.Controller", pb.Id, pb.VolumeReply),
     "CreateSnapshot": ("csi.v1.Controller", pb.TakeSnapshot, pb.SnapshotReply),
     "DeleteSnapshot": ("csi.v1.Controller", pb.Id, pb.Empty),

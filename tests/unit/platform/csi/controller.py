@@ -3,6 +3,7 @@
 
 Arguments: XBD-CSI DIRECTORY PID-OF-A-NODE
 """
+import glob
 import json
 import os
 import signal
@@ -111,6 +112,44 @@ def test_parameters_reach_the_volume():
     d.refuses("ALREADY_EXISTS", "CreateVolume", "size", **request | creation("secret", 2 << 30))
     d.refuses("INVALID_ARGUMENT", "CreateVolume", "encrypted",
               **creation("plain", 0, volume_content_source={"volume": {"id": "secret"}}))
+
+
+def test_attributes_class_changes_replicas_and_limits():
+    def describe():
+        v = xbd("volume", "info", "tuned")
+        return v["replicas"], v["copies"], v["limits"]["iops"], v["limits"]["bandwidth"]
+
+    d.twice("CreateVolume", **creation("tuned", parameters=pairs(replicas=3, maxIops=9), mutable_parameters=pairs(replicas=1)))
+    assert describe() == (1, 1, 9, 0)
+    d.twice("ControllerModifyVolume", volume_id="tuned", mutable_parameters=pairs(replicas=3, maxBandwidth="10M"))
+    assert describe() == (3, 3, 9, 10 * MIB)
+    for code, change in ("INVALID_ARGUMENT", {"thin": "true"}), ("INVALID_ARGUMENT", {"maxIops": "--burst"}), \
+                        ("RESOURCE_EXHAUSTED", {"replicas": 4, "maxIops": 0}):
+        d.refuses(code, "ControllerModifyVolume", volume_id="tuned", mutable_parameters=pairs(**change))
+    d.refuses("NOT_FOUND", "ControllerModifyVolume", volume_id="none", mutable_parameters=pairs(maxIops=1))
+    d.refuses("INVALID_ARGUMENT", "CreateVolume", **creation("odd", mutable_parameters=pairs(thin="true")))
+    assert describe() == (3, 3, 9, 10 * MIB)
+    d.call("DeleteVolume", id="tuned")
+
+
+def test_clone_is_thin_only_if_its_class_says_so():
+    d.call("CreateVolume", **creation("source", parameters=pairs(thin="true")))
+    for thin in False, True:
+        d.twice("CreateVolume", **creation("copy", parameters=pairs(thin=str(thin).lower()),
+                                           volume_content_source={"volume": {"id": "source"}}))
+        assert xbd("volume", "info", "copy")["thin"] == thin
+        d.call("DeleteVolume", id="copy")
+    d.call("DeleteVolume", id="source")
+
+
+def test_label_reaches_status_and_metrics():
+    d.call("CreateVolume", **creation("named"))
+    xbd("volume", "set", "named", "--label", "shop/db")
+    assert [v["label"] for v in xbd("status")["cluster"]["volumes"] if "label" in v] == ["shop/db"]
+    assert 'xbd_volume_label{volume="named",label="shop/db"} 1' in subprocess.check_output(
+        ["xbd", *CONFIG, "metrics", "--once"], text=True)
+    d.call("DeleteVolume", id="named")
+    assert not glob.glob(folder + "/meta/**/label-*", recursive=True)
 
 
 def test_class_chooses_the_sector_size():
@@ -257,7 +296,7 @@ def test_interrupted_call_is_completed_by_its_repetition():
     calls = [d.begin("CreateVolume", **creation("slow")) for _ in range(2)]
     wait_until(lambda: any(call.done() for call in calls))
     assert [call.code().name for call in calls if call.done()] == ["ABORTED"]
-    assert d.call("Probe").ready.value == 1
+    assert d.call("GetPluginInfo").name == "csi.xbd"
     d.kill()
     os.kill(int(node_pid), signal.SIGCONT)
     d.start()
@@ -284,6 +323,7 @@ def test_condition_reports_a_missing_replica():
     os.kill(int(node_pid), signal.SIGKILL)
     condition = d.call("ControllerGetVolume", id="slow").status.volume_condition
     assert condition.abnormal and "n3" in condition.message, condition
+    assert d.call("Probe").ready.value == 1
 
 
 try:

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* failover.c and drain.c. Each case replaces some text in one description of a cluster. */
+/* failover.c, drain.c and claims.c. Each case replaces some text in one description of a cluster.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "platform/csi/claims.h"
 #include "platform/csi/drain.h"
 #include "platform/csi/failover.h"
 #include "platform/csi/objects.h"
@@ -152,12 +154,18 @@ static void pod_stays_unless_it_would_be_replaced(void **state)
 	TAKES(VOLUME, "Running", "Succeeded");
 }
 
+#define DELETED	      "'db',", "'db', 'deletionGracePeriodSeconds': 0,"
+#define CONDITION     "{'type': 'DisruptionTarget', 'reason': '" FAILOVER_REASON "'}"
+#define MARKED_FAILED "'Running'", ("'Failed', 'conditions': [" CONDITION "]")
+
 static void interrupted_failover_is_completed(void **state)
 {
 	TAKES(POD, ", 'kubernetes.io/csi/csi.xbd^v']", "]");
 	TAKES(VOLUME, "'pods'", "'none'");
 	TAKES(BOTH, "'db',", "'db', 'deletionGracePeriodSeconds': 30,");
-	TAKES(VOLUME, "'db',", "'db', 'deletionGracePeriodSeconds': 0,");
+	TAKES(BOTH, DELETED); /* a Job's finalizer waits for the phase Failed */
+	TAKES(BOTH, MARKED_FAILED);
+	TAKES(VOLUME, MARKED_FAILED, DELETED);
 }
 
 /* A letter per node: its guard is Ready or Unready, the server is Drained, or - for no server. */
@@ -219,6 +227,84 @@ static void evicted_guard_returns_only_after_uncordon(void **state)
 	GUARDS("RR-", "'guards'", "'none'");
 }
 
+static bool can_serve(const char *const *edits)
+{
+	json_auto_t *world = parse(servers, edits);
+
+	return !drain_find_own_problem(AT(world, "status"));
+}
+
+static void controller_needs_the_metadata_and_half_of_the_servers(void **state)
+{
+	assert_true(can_serve(EDITS(STORE_DOWN("b"))));
+	assert_true(can_serve(EDITS(STORE_DOWN("b"), "'running'", "'failed'")));
+	assert_true(
+		can_serve(EDITS(STORE_DOWN("b"), STORE_DOWN("c"), "'host': 'c'", "'host': 'b'")));
+	assert_false(can_serve(EDITS(STORE_DOWN("b"), STORE_DOWN("c"))));
+	assert_false(can_serve(EDITS("[]", "[{'code': 'METADATA_UNAVAILABLE'}]")));
+	assert_false(can_serve(EDITS("cluster", "none")));
+}
+
+/* The volume names the host `old`, and Kubernetes has attached it to `new`. */
+static const char restored[] =
+	"{'named': ['old'], 'volumes': {'items': [{'metadata': {'name': 'pv'},"
+	"  'spec': {'csi': {'driver': 'csi.xbd', 'volumeHandle': 'v'}}}]},"
+	"'attachments': {'items': [{'status': {'attached': true}, 'metadata':"
+	"  {'annotations': {'csi.alpha.kubernetes.io/node-id': 'xbd/new'}},"
+	"  'spec': {'source': {'persistentVolumeName': 'pv'}}}]}}";
+
+static void check_hosts(const char *wanted, bool is_in_use, const char *const *edits)
+{
+	json_auto_t *world = parse(restored, edits), *expected = parse(wanted, EDITS(NULL));
+	json_auto_t *index = claims_index(AT(world, "volumes"), AT(world, "attachments"));
+	json_auto_t *hosts = claims_choose_hosts(AT(index, "v"), AT(world, "named"), is_in_use);
+
+	assert_true(json_equal(hosts, expected));
+}
+
+#define DETACHING "{'annotations'", "{'deletionTimestamp': '', 'annotations'"
+
+static void hosts_follow_the_attachments(void **state)
+{
+	check_hosts("['new']", true, EDITS(NULL));
+	check_hosts("['new']", true, EDITS("['old']", "[]"));
+	check_hosts("[]", false, EDITS("'attachments'", "'none'"));
+}
+
+static void attachments_in_progress_are_left_to_the_attacher(void **state)
+{
+	check_hosts("[]", false, EDITS("true", "false"));
+	check_hosts("[]", false, EDITS(DETACHING));
+	check_hosts("['new']", false, EDITS("true", "false", "old", "new"));
+	check_hosts("['new']", false, EDITS(DETACHING, "old", "new"));
+}
+
+static void hosts_of_others_stay(void **state)
+{
+	check_hosts("['old']", true, EDITS("'attachments'", "'none'"));
+	check_hosts("['old']", false, EDITS("csi.xbd", "other"));
+	check_hosts("['old']", false, EDITS("node-id", "other"));
+}
+
+static const char *judge_claim(const char *const *edits)
+{
+	json_auto_t *status = parse("{'volume': {'name': 'v', 'health': 'at risk'}, 'warnings':"
+				    "  [{'name': 'v', 'code': 'VOLUME_DEGRADED', 'text': 'why'}]}",
+				    edits);
+
+	return claims_judge(status, AT(status, "volume")).reason ?: "";
+}
+
+static void claims_learn_of_faults(void **state)
+{
+	assert_string_equal(judge_claim(EDITS(NULL)), "VolumeDegraded");
+	assert_string_equal(judge_claim(EDITS("at risk", "unknown")), "");
+	assert_string_equal(judge_claim(EDITS("at risk", "healthy")), "");
+	assert_string_equal(
+		judge_claim(EDITS("at risk", "healthy", "VOLUME_DEGRADED", "DEVICE_STALE")),
+		"VolumeFenced");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -234,6 +320,11 @@ int main(void)
 		cmocka_unit_test(faults_that_cost_no_redundancy_hold_no_drain),
 		cmocka_unit_test(sole_server_has_no_guard),
 		cmocka_unit_test(evicted_guard_returns_only_after_uncordon),
+		cmocka_unit_test(controller_needs_the_metadata_and_half_of_the_servers),
+		cmocka_unit_test(hosts_follow_the_attachments),
+		cmocka_unit_test(attachments_in_progress_are_left_to_the_attacher),
+		cmocka_unit_test(hosts_of_others_stay),
+		cmocka_unit_test(claims_learn_of_faults),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -110,13 +110,15 @@ static void mount_options_are_those_of_mount(void **state)
 {
 	char large[MOUNT_DATA_MAX] = "";
 
-	check_options("noatime,discard", "nodiratime", MS_NOATIME | MS_NODIRATIME,
-		      "nouuid,discard");
-	check_options("_netdev,nofail,,defaults", "x-systemd.automount", 0, "nouuid");
-	check_options("ro,noatime,sync", "rw,relatime,async", MS_RELATIME, "nouuid");
-	check_options("users,exec", "usrquota,r", MS_NOSUID | MS_NODEV, "nouuid,usrquota,r");
-	check_options("context=\"a:c1,ro,c2\"", "ro", MS_RDONLY, "nouuid,context=\"a:c1,ro,c2\"");
-	memset(large, 'a', sizeof(large) - strlen("nouuid,"));
+	check_options("noatime,nodiscard", "nodiratime", MS_NOATIME | MS_NODIRATIME,
+		      "discard,nouuid,nodiscard");
+	check_options("_netdev,nofail,,defaults", "x-systemd.automount", 0, "discard,nouuid");
+	check_options("ro,noatime,sync", "rw,relatime,async", MS_RELATIME, "discard,nouuid");
+	check_options("users,exec", "usrquota,r", MS_NOSUID | MS_NODEV,
+		      "discard,nouuid,usrquota,r");
+	check_options("context=\"a:c1,ro,c2\"", "ro", MS_RDONLY,
+		      "discard,nouuid,context=\"a:c1,ro,c2\"");
+	memset(large, 'a', sizeof(large) - strlen("discard,nouuid,"));
 	check_options(large, "", 0, NULL);
 }
 

@@ -2,7 +2,7 @@
 """scripts/bench frontends: the front ends of one volume, beside libxbd, qemu-storage-daemon and nbdkit.
 
 Usage: scripts/bench frontends [--rounds N] [--seconds S] [--way LIST] [--json]      (needs root)
-       scripts/bench frontends --vm [--kernel NAME] [--rounds N] [--profile N] [--json]
+       scripts/bench frontends --vm [--qemu] [--kernel NAME] [--rounds N] [--profile N] [--json]
 
   --rounds N      rounds of each workload; figures are medians (default: 5)
   --seconds S     approximate duration of each run (default: 3)
@@ -14,6 +14,8 @@ Usage: scripts/bench frontends [--rounds N] [--seconds S] [--way LIST] [--json] 
                     nbdkit    the same client, and nbdkit's memory plugin instead of xbd
   --vm            instead, count the instructions per request of fio on a device of xbd map, with ublk and with NBD. The
                   VM has one CPU and runs fio and the export; three nodes run outside
+  --qemu          with --vm, count those of qemu-img bench at depths 1 and 16: on a device of xbd map --guest with
+                  io_uring, and with QEMU's own NBD client
   --kernel NAME   see tests/vm/run --help (default: 6.12)
   --profile N     with --vm, also list the N functions that execute most
   --json          print JSON instead of a table
@@ -27,7 +29,8 @@ import os
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 
 from bench_lab import (AREA_MB, TREE, Lab, Options, Row, Summary, Target, choose_names, fio, machine_busy_us,
                        machine_text, run, summary)
@@ -37,6 +40,7 @@ from instructions_profile import print_profile
 WAYS = ("library", "vhost", "daemon", "nbd", "nbdkit")
 RATIOS = [("vhost", "library"), ("vhost", "daemon"), ("nbd", "nbdkit"), ("ublk", "nbd")]
 LOADS = ("randwrite", "randread")
+QEMU_LOADS = {f"{rw} depth {depth}": (rw, depth) for rw in LOADS for depth in (1, 16)}
 STRIDE = 4096 * 10007  # qemu-img bench has no random pattern
 Rows = dict[str, list[Row]]
 
@@ -103,33 +107,55 @@ def measure_lab(ways: list[str], rounds: int, seconds: int, directory: str) -> R
     return rows
 
 
-def count_request(vm: Machine, rw: str, name: str) -> Row:
-    """The difference between two runs leaves out the start of fio."""
+def format_fio(rw: str, requests: int) -> str:
+    return (f"fio --name=bench --filename=/dev/xbd/outside --direct=1 --ioengine=io_uring --iodepth=32 --rw={rw} "
+            f"--bs=4k --norandommap --gtod_reduce=1 --io_size={4 * requests}k")
+
+
+def format_qemu(load: str, driver: str, requests: int) -> str:
+    rw, depth = QEMU_LOADS[load]
+    disk = "-i io_uring /dev/xbd/outside" if driver == "ublk" else '"nbd+unix:///?socket=$run/outside.nbd"'
+    return (f"qemu-img bench {'-w --pattern=90' if rw == 'randwrite' else ''} -f raw -t none -c {requests} -d {depth} "
+            f"-s 4k -S {4096 * 1009} {disk}")
+
+
+def count_request(vm: Machine, command: Callable[[int], str], requests: int, name: str) -> Row:
+    """The difference between two runs leaves out the start of the client."""
     counts, profiles = [], []
-    for requests in (1000, 7000):
+    for total in (requests // 6, requests // 6 + requests):
         vm.start_profile()
         before = vm.instructions()
-        vm.guest(f"fio --name=bench --filename=/dev/xbd/outside --direct=1 --ioengine=io_uring --iodepth=32 --rw={rw} "
-                 f"--bs=4k --norandommap --gtod_reduce=1 --io_size={4 * requests}k >/dev/null")
+        vm.guest(f"{command(total)} >/dev/null")
         counts.append(vm.instructions() - before)
-        profiles.append(vm.blocks.per_request(6000) if vm.blocks else {})
+        profiles.append(vm.blocks.per_request(requests) if vm.blocks else {})
     vm.by_address[name] = {address: count - profiles[0].get(address, 0) for address, count in profiles[1].items()}
-    return {"instructions": (counts[1] - counts[0]) / 6000}
+    return {"instructions": (counts[1] - counts[0]) / requests}
 
 
-def measure_vm(kernel: str, rounds: int, lines: int, directory: str) -> Rows:
+def count_driver(vm: Machine, driver: str, by_qemu: bool) -> Iterator[tuple[str, Row]]:
+    is_mapped = driver == "ublk" or not by_qemu
+    if is_mapped:
+        vm.guest(f"xbd --config $config map outside --driver {driver} {'--guest' if by_qemu else ''}")
+    for load in QEMU_LOADS if by_qemu else LOADS:
+        command = partial(format_qemu, load, driver) if by_qemu else partial(format_fio, load)
+        yield f"{load}, {driver}", count_request(vm, command, 1500 if by_qemu else 6000, f"{load}, {driver}")
+    if is_mapped:
+        vm.guest("xbd --config $config unmap outside")
+
+
+def measure_vm(kernel: str, rounds: int, lines: int, by_qemu: bool, directory: str) -> Rows:
     rows: Rows = {}
     with started(f"{directory}/vm", os.path.join(TREE, "tests/vm/run"), "--kernel", kernel, "--cpus", "1", "--card", "virtio",
                  "--seconds", "3600", "--control", directory, *(["--profile", f"{directory}/blocks"] if lines else []),
-                 "take_commands") as process:
+                 *(["--program", "qemu-img"] if by_qemu else []), "take_commands") as process:
         vm = Machine(directory, process)
         with outside_volume(vm):
             vm.guest("start_daemon n1 outside xbd --config $config export outside")
+            if by_qemu:  # so that reads find data
+                vm.guest('qemu-img bench -w --pattern=90 -f raw -c 256 -d 4 -s 128k "nbd+unix:///?socket=$run/outside.nbd"')
             for driver in ("ublk", "nbd") * rounds:
-                vm.guest(f"xbd --config $config map outside --driver {driver}")
-                for rw in LOADS:
-                    rows.setdefault(f"{rw}, {driver}", []).append(count_request(vm, rw, f"{rw}, {driver}"))
-                vm.guest("xbd --config $config unmap outside")
+                for name, row in count_driver(vm, driver, by_qemu):
+                    rows.setdefault(name, []).append(row)
             vm.name_functions("export", "outside")
         for name, functions in sorted(vm.profiles.get("export", {}).items()):
             print_profile(name, functions, lines)
@@ -137,7 +163,7 @@ def measure_vm(kernel: str, rounds: int, lines: int, directory: str) -> Rows:
 
 
 def add_ratios(rows: Rows) -> None:
-    for rw in LOADS:
+    for rw in (*LOADS, *QEMU_LOADS):
         for a, b in RATIOS:
             pairs = zip(rows.get(f"{rw}, {a}", []), rows.get(f"{rw}, {b}", []))
             if ratios := [{k: x[k] / y[k] for k in x if y.get(k)} for x, y in pairs]:
@@ -147,7 +173,7 @@ def add_ratios(rows: Rows) -> None:
 def print_figures(figures: dict[str, Summary]) -> None:
     for name, row in figures.items():
         digits = {k: 0 if m["median"] >= 100 else 2 for k, m in row.items()}
-        print(f"{name:30}" + "".join(
+        print(f"{name:32}" + "".join(
             f"{k} {m['median']:.{digits[k]}f} ({m['min']:.{digits[k]}f}..{m['max']:.{digits[k]}f})".ljust(36)
             for k, m in row.items()).rstrip())
 
@@ -159,10 +185,11 @@ def main(arguments: list[str]) -> None:
     p.add_argument("--way", default=",".join(WAYS))
     p.add_argument("--profile", type=int, default=0)
     p.add_argument("--vm", action="store_true")
+    p.add_argument("--qemu", action="store_true")
     p.add_argument("--kernel", default="6.12")
     options = p.read(arguments)
     with tempfile.TemporaryDirectory(prefix="xbdbench.", dir="/dev/shm") as directory:
-        rows = (measure_vm(options.kernel, options.rounds, options.profile, directory) if options.vm else
+        rows = (measure_vm(options.kernel, options.rounds, options.profile, options.qemu, directory) if options.vm else
                 measure_lab(choose_names("way", options.way, WAYS), options.rounds, options.seconds, directory))
     add_ratios(rows)
     figures = {name: summary(r) for name, r in rows.items()}

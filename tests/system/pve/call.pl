@@ -1,13 +1,18 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# perl -T call.pl API-VERSION METHOD JSON-ARGUMENTS: prints the method's results, or its error, as JSON.
+# perl -T call.pl API-VERSION [METHOD JSON-ARGUMENTS]: prints the method's results, or its error, as JSON.
+# Without a method it is a task that makes many calls: each line of its input is a method and its arguments.
 # An argument {"<": PATH} or {">": PATH} is passed as an open file.
 use v5.36;
 use JSON qw(decode_json encode_json);
 use PVE::Storage::Custom::XbdPlugin;
 
-my ($version, $method, $arguments) = map { /(.*)/s } @ARGV;
+my ($version, @call) = map { /(.*)/s } @ARGV;
 %ENV = map { /(.*)/s } %ENV;
-$Xbd::Host::FILE_DIR = "$ENV{PVE_DIR}/files";
+if (-e "$ENV{PVE_DIR}/net") { # a lab's host, without systemd
+    no warnings 'once';
+    $Xbd::Host::FILE_DIR = "$ENV{PVE_DIR}/files";
+    $Xbd::Host::UNIT_DIR = "$ENV{PVE_DIR}/units";
+}
 
 sub PVE::Storage::APIVER () { return 0 + $version }
 
@@ -17,6 +22,15 @@ sub open_if_file ($argument) {
     return $fh;
 }
 
-my @arguments = map { open_if_file($_) } decode_json($arguments)->@*;
-my @results = eval { PVE::Storage::Custom::XbdPlugin->$method(@arguments) };
-print encode_json({ error => $@, results => \@results });
+sub call ($method, $arguments) {
+    my @arguments = map { open_if_file($_) } decode_json($arguments)->@*;
+    my @results = eval { PVE::Storage::Custom::XbdPlugin->$method(@arguments) };
+    say encode_json({ error => $@, results => \@results });
+    return;
+}
+
+$| = 1;
+call(@call) if @call;
+while (!@call && defined(my $line = readline(STDIN))) {
+    call($line =~ /\A(\w+) (.*)/);
+}

@@ -4,16 +4,20 @@ import json
 import mmap
 import os
 import socket
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 
-from proxmox import Guest, HERE, Host, expect, finish_handshake
+from proxmox import Guest, HERE, Host, Machine, SERVICE, expect, finish_handshake
 from qemu_machine import Qemu, wait_until
+from tasks import run_parallel_tasks
 from transfers import Transfers
 
 MIB = 1 << 20
 directory = sys.argv[1]
-one, two = Host(f"{directory}/1"), Host(f"{directory}/2")
+machines = [Machine(leader, directory) for leader in os.environ.get("PVE_MACHINES", "").split()]
+one, two = machines or [Host(f"{directory}/1"), Host(f"{directory}/2")]
+LAB = [f"{HERE}/../../../scripts/lab", "--name", os.environ.get("PVE_LAB")]
 
 
 def start_guest(release):
@@ -68,7 +72,7 @@ def names():
         odd.io(given[2], f"read -q -P {pattern} 0 4k", snapshot=snapshot)
     odd.call("volume_snapshot_delete", given[2], "--help")
     odd.refuses("no snapshot", "volume_snapshot_rollback", given[2], "--help")
-    odd.refuses("cannot start", "activate_volume", given[2], "--help")
+    odd.refuses("no snapshot", "activate_volume", given[2], "--help")
     odd.refuses("exists", "alloc_image", 100, "raw", asked[0], 4)
     odd.refuses("exists", "rename_volume", given[1], 100, asked[0])
     odd.refuses("must start with", "alloc_image", 100, "raw", "vm-101-disk-0", 4)
@@ -108,28 +112,83 @@ def space():
 def space_in_an_outage():
     pair = Host(one.directory, "pair", {"xbd-replicas": 2})
     drained, down, last = sorted(json.loads(one.run("xbd", "--json", "df"))["nodes"], key=lambda n: n["provisioned"])
-    lab = [f"{HERE}/../../../scripts/lab", "--name", os.environ["PVE_LAB"]]
     one.run("xbd", "node", "drain", drained["name"])
-    one.run(*lab, "pause", down["name"][-1])
+    one.run(*LAB, "pause", down["name"][-1])
     free = pair.call_for_all("status")[1]
     expect(abs(free - last["free"]) < MIB, True, f"{free} bytes free with a node drained and another down")
-    one.run(*lab, "resume", down["name"][-1])
+    one.run(*LAB, "resume", down["name"][-1])
     one.run("xbd", "node", "drain", "--undo", drained["name"])
 
 
-def start_before_etcd():
-    lab = [f"{HERE}/../../../scripts/lab", "--name", os.environ["PVE_LAB"]]
-    members = "etcd1", "etcd2", "etcd3"
+def start_before(*daemons):
     disk = one.call("alloc_image", 100, "raw", None, 4096)
-    for member in members:
-        one.run(*lab, "kill", member)
+    one.io(disk, "read -q 0 4k")  # it stays open for a while
+    for daemon in daemons:
+        one.run(*LAB, "kill", daemon)
     with ThreadPoolExecutor() as pool:
         start = pool.submit(one.call, "activate_volume", disk)
-        expect(wait([start], timeout=10).done, set(), "activations that ended without etcd")
-        list(pool.map(lambda member: one.run(*lab, "start", member), members))
+        expect(wait([start], timeout=10).done, set(), f"activations that ended without {daemons}")
+        list(pool.map(lambda daemon: one.run(*LAB, "start", daemon), daemons))
         start.result()
     one.io(disk, "write -q 0 4k")
     one.call("free_image", disk)
+
+
+def start_before_etcd():
+    start_before("etcd1", "etcd2", "etcd3")
+
+
+def start_before_the_stores():
+    start_before("2", "3")
+
+
+def paths_need_no_activation():
+    """And a disk has its new size at once, whether it is closed, being opened or open on either host."""
+    disk = one.call("alloc_image", 100, "raw", None, 4096)
+    two.run_client("qemu-io", "-f", "raw", "-c", "write -q -P 8 0 4k", two.call("path", disk))
+    two.call("volume_snapshot", disk, "s")
+    two.run_client("qemu-io", "-r", "-f", "raw", "-c", "read -q -P 8 0 4k", two.call("path", disk, "s"))
+    two.call("volume_snapshot_delete", disk, "s")
+    path = one.call("path", disk)
+    for size in range(5 * MIB, 9 * MIB, MIB):
+        with subprocess.Popen(["nbdinfo", "--size", path], stdout=subprocess.DEVNULL):
+            one.call("volume_resize", disk, size, 0)
+            expect(int(one.run_client("nbdinfo", "--size", path)), size, "size after a resize")
+    two.call("free_image", disk)
+    expect(one.call("path", disk), path, "the path of a disk that does not exist")
+
+
+def parallel_tasks():
+    disk, guest = start_guest(8)
+    run_parallel_tasks(one, disk, guest)
+    guest.end()
+    one.call("free_image", disk)
+
+
+def efi_variables():
+    def count_writes():
+        return json.loads(one.run("xbd", "--json", "stats", f"tank.{disk}"))["co"]["writes"]
+
+    disk = one.call("alloc_image", 100, "raw", None, 528)
+    with open(one.call("qemu_blockdev_options", disk, "10.0", {"hints": {"efi-disk": 1}})["filename"], "r+b", 0) as file:
+        for i in range(3000):
+            os.pwrite(file.fileno(), b"\7" * 512, i // 512 * 512)
+        one.call("volume_snapshot", disk, "s")
+        expect(0 < count_writes() < 10, True, f"{count_writes()} replicated writes")
+    two.io(disk, "read -q -P 7 0 3072", snapshot="s")
+    with open(two.call("map_volume", disk, "s"), "rb") as file:
+        expect(file.read(3072), b"\7" * 3072, "the snapshot on a loop device")
+    two.call("unmap_volume", disk, "s")
+    one.call("free_image", disk)
+
+
+def stopped_guests():
+    """They stay, for the caller to judge the cluster."""
+    disk, guest = start_guest(9)
+    guest.end()
+    one.call("deactivate_volume", disk)
+    two.io(one.call("create_base", one.call("alloc_image", 900, "raw", None, 4096)), "read -q 0 4k")
+    sys.exit()
 
 
 def clones():
@@ -171,8 +230,11 @@ def reused_names():
 
 
 def upgrade():
-    """The first host is upgraded while the release's exports keep running on it."""
+    """The first host is upgraded while the release's exports, and a guest that cannot reconnect, keep running on it."""
     old = Host(one.directory, release=os.environ["PVE_RELEASE"])
+    running = old.call("alloc_image", 100, "raw", "vm-100-running", 8192)
+    old.io(running, f"write -q -s {directory}/guest 0 512", "write -q -P 1 1M 1M")
+    guest = Guest(old, running, 8)
     disk = old.call("alloc_image", 100, "raw", None, 4096)
     old.io(disk, "write -q -P 1 0 1M")
     base = old.call("create_base", disk)
@@ -180,7 +242,7 @@ def upgrade():
     mapped = old.call("alloc_image", 101, "raw", "vm-101-a+b", 4)
     old.io(clone, "write -q -P 2 0 4k")
     old.call("volume_snapshot", clone, "__before__")
-    expect(one.list_names(), sorted([base, clone, mapped]), "the release's disks")
+    expect(one.list_names(), sorted([base, clone, mapped, running]), "the release's disks")
     one.call("volume_resize", clone, 8 * MIB, 0)
     one.io(clone, "read -q -P 2 0 4k", "write -q -P 3 0 8M")
     one.io(clone, "read -q -P 2 0 4k", snapshot="__before__")
@@ -190,7 +252,16 @@ def upgrade():
     one.call("free_image", base)
     old.io(second, "read -q -P 1 0 1M")
     one.io(clone, "read -q -P 2 0 4k", "read -q -P 1 4k 1020k")
-    for name in clone, second, "vm-101-a+b":
+    one.call("deactivate_volume", running)
+    one.call("volume_snapshot", running, "s")
+    one.io(running, "read -q -P 1 1M 1M", snapshot="s")
+    one.call("deactivate_volume", running, "s")
+    guest = guest.finish_migration(guest.switch_over(Guest(two, running, 8, "-incoming", "defer"), f"unix:{directory}/migration"))
+    one.call("deactivate_volume", running)
+    expect([unit for unit in one.list_units() if running in unit], [], "units of a guest that has left")
+    guest.end()
+    one.io(running, "read -q -P 1 1M 1M")
+    for name in clone, second, running, "vm-101-a+b":
         one.call("free_image", name)
 
 
@@ -207,16 +278,17 @@ def migration():
         expect(guest.call("query-status")["running"], False, "a paused guest runs after a resize")
         guest.call("cont")
         guest.await_writes()
+        two.run("systemctl", "--quiet", "restart", SERVICE)
+        guest.await_writes()
         if release == 9:
-            two.run("systemctl", "--quiet", "restart", f"xbd-standby@tank.{disk}.service")
+            two.kill_worker()
             guest.await_writes()
         guest.call("stop")
         count = guest.count()
         guest.end()
-        with open(f"{two.directory}/xbd-standby@tank.{disk}.service.pid", encoding="ascii") as file:
-            os.kill(int(file.read()), 9)  # the host fails, and HA starts the guest on the other one
+        two.kill_worker()  # the host fails, and HA starts the guest on the other one
         one.call("activate_volume", disk)
-        one.run("qemu-img", "dd", "-f", "raw", "count=128", f"if={one.call('path', disk)}", f"of={directory}/copy")
+        one.run_client("qemu-img", "dd", "-f", "raw", "count=128", f"if={one.call('path', disk)}", f"of={directory}/copy")
         with open(f"{directory}/copy", "rb") as file:
             sector = file.read()[(64 + (count - 1) % 64) * 512:]
         expect(int.from_bytes(sector[:4], "little"), count, "the last acknowledged write")

@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import random
-import signal
 import socket
 import uuid
 from pathlib import Path
@@ -159,7 +158,7 @@ class Transfers:
         expect(self.one.list_names() + self.one.list_units(), [], "leftovers of a stopped task")
 
         call, pipe = self.import_half(self.one)
-        os.kill(int(Path(f"{self.one.directory}/{self.one.list_units()[0]}.pid").read_bytes()), signal.SIGKILL)
+        self.one.kill_worker()
         with contextlib.suppress(BrokenPipeError), pipe:
             pipe.write(DATA[2 * MIB:])
         expect_error(call, "the disk's export")
@@ -188,9 +187,7 @@ class Transfers:
                 expect(finish(call)["error"], "", "error")
             expect(self.xbd("status", f"tank.{DISK}")["shards"][0]["epoch"], epoch, "epoch of the guest's host")
         expect(self.list_snapshots(), ["small"], "snapshots")
-        self.one.call("activate_volume", DISK, "small")
         self.expect_data(self.one, DISK, DATA, "small")
-        expect(len(self.one.list_units()), 2, "units that Proxmox has activated")
         self.one.refuses("no snapshot", "volume_export", None, DISK, RAW, "other")
         self.one.call("free_image", DISK)
 
@@ -224,7 +221,7 @@ class Transfers:
         self.one.io(DISK, "write -q -P 1 0 1M")
         self.expect_data(self.two, DISK, b"\1" * MIB + bytes(MIB))
         key.unlink()
-        self.two.refuses("cannot start", "volume_export", None, DISK, RAW)
+        self.two.refuses("no key", "volume_export", None, DISK, RAW)
         expect(self.list_snapshots(), [], "snapshots")
         self.one.call("free_image", DISK)
 

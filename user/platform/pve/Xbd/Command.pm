@@ -9,7 +9,7 @@ use JSON qw(decode_json);
 use PVE::Tools;
 use Time::HiRes qw(clock_gettime sleep CLOCK_MONOTONIC);
 
-our @EXPORT_OK = qw(losetup query systemctl untaint wait_until xbd xbd_unlocked);
+our @EXPORT_OK = qw(program query systemctl untaint wait_until xbd xbd_unlocked);
 
 # In seconds. Proxmox aborts a change after 60, and polls the status every 10.
 use constant { CHANGE_TIMEOUT => 45, QUERY_TIMEOUT => 8, COPY_TIMEOUT => 3600 };
@@ -61,8 +61,9 @@ sub systemctl (@words) {
     return;
 }
 
-sub losetup (@words) {
-    return map { untaint($_) } split(' ', run(CHANGE_TIMEOUT, 'losetup', @words));
+# Returns the words of its output.
+sub program (@words) {
+    return map { untaint($_) } split(' ', run(CHANGE_TIMEOUT, @words));
 }
 
 sub wait_until ($seconds, $holds) {

@@ -1,76 +1,82 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Exports, block devices and files on this host. A source is VOLUME or VOLUME@SNAPSHOT.
-# No unit is enabled: after a reboot, a host must not serve the disks of guests that have moved.
+# The sockets of disks on this host, which its export service provides. A source is VOLUME or VOLUME@SNAPSHOT.
 package Xbd::Host;
 
 use v5.36;
 
-use List::Util qw(head max);
+use IO::Socket::UNIX;
+use List::Util qw(any head max);
 use Sys::Hostname qw(hostname);
 use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
 
-use Xbd::Command qw(losetup query systemctl untaint wait_until xbd);
+use Xbd::Command qw(query systemctl untaint wait_until xbd);
 
-use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, MOUNT_TIMEOUT => 10, TAKEOVER_TIMEOUT => 15 };
-use constant { CLUSTER_TIMEOUT => 120, BOOT_TIMEOUT => 600 };
+use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, OFFER_TIMEOUT => 10, CLOSE_TIMEOUT => 15 };
+use constant { CLUSTER_TIMEOUT => 120, BOOT_TIMEOUT => 600, SERVICE => 'xbd-volumes.service' };
 
-my %IS_TEMPORARY = map { $_ => 1 } qw(METADATA_UNREACHABLE METADATA_UNCERTAIN NO_MAJORITY TIMEOUT LOCKED);
+my %IS_TEMPORARY = map { $_ => 1 } qw(METADATA_UNREACHABLE METADATA_UNCERTAIN NO_MAJORITY TIMEOUT LOCKED CONFLICT);
+my %STOPS_IO = map { $_ => 1 } qw(VOLUME_NO_QUORUM BASE_UNAVAILABLE BASE_UNKNOWN);
 
 our $FILE_DIR = '/run/xbd-pve'; # as in xbd-pve-file@.service
+our $UNIT_DIR = '/run/systemd/units';
 
 my sub settings () {
     return state $settings //= query('config', 'show');
 }
 
-my sub is_snapshot ($source) {
-    return $source =~ /@/;
-}
-
-my sub unit ($source) {
-    return (is_snapshot($source) ? 'xbd-export' : 'xbd-standby') . "\@$source.service";
-}
-
-my sub file_path ($source) {
-    return "$FILE_DIR/$source/data";
-}
-
-my sub list_devices () {
-    return query('map')->@*;
-}
-
-my sub list_loop_devices ($source) {
-    return losetup('--noheadings', '--output', 'NAME', '--associated', file_path($source));
-}
-
-my sub count_clients ($source) {
-    return eval { query('status', $source)->{clients} } // 0;
-}
-
-sub socket_path ($source) {
-    return untaint(settings()->{run_dir} . "/$source.nbd");
+sub run_dir () {
+    return untaint(settings()->{run_dir});
 }
 
 sub name () {
     return settings()->{export}{host} || hostname() =~ s/\..*//r;
 }
 
-# The latest hosts come first, so the source of a migration stays in a full list.
-my sub name_standby ($volume) {
-    my $host = name();
-    my @hosts = query('volume', 'standby', $volume)->{standbys}->@*;
-    return if @hosts && $hosts[0] eq $host;
-    my $list = join(',', head(STANDBYS_MAX, $host, grep { $_ ne $host } @hosts));
-    xbd('volume', 'standby', $volume, $list, '--no-start');
-    return;
+sub is_snapshot ($source) {
+    return $source =~ /@/;
+}
+
+my sub volume_of ($source) {
+    return $source =~ s/@.*//sr;
+}
+
+my sub socket_path ($source) {
+    return run_dir() . "/$source.nbd";
+}
+
+my sub listens ($source) {
+    return !!IO::Socket::UNIX->new(Peer => untaint(socket_path($source)));
+}
+
+# The socket, and the name of the export. A snapshot has a socket only with an export of its own.
+sub address ($source) {
+    return (socket_path($source), '') if !is_snapshot($source) || listens($source);
+    return (socket_path(volume_of($source)), $source);
+}
+
+sub uri ($source) {
+    my ($socket, $name) = address($source);
+    return "nbd+unix:///$name?socket=$socket";
 }
 
 # During a shutdown the unit is ordered to stop after the guests, so the caller would wait for itself.
-my sub stop_unit ($unit) {
+sub stop_unit ($unit) {
     return systemctl('stop', $unit, '--job-mode=ignore-dependencies');
 }
 
+sub start_unit ($unit, $is_ready = sub { 1 }) {
+    return if eval {
+        systemctl('start', $unit);
+        wait_until(OFFER_TIMEOUT, $is_ready) or die "timed out\n";
+    };
+    my $error = $@ =~ s/\n\z//r;
+    local $Xbd::Command::error_code; # that of the start counts
+    stop_unit($unit) if $unit ne SERVICE; # else it retries forever
+    die "cannot start $unit ($error): see \"xbd status\" and \"journalctl -u $unit\"\n";
+}
+
 # Proxmox starts each guest once, and after a power failure etcd and the nodes may come later than this host.
-my sub wait_for_cluster ($step) {
+sub wait_for_cluster ($step) {
     my $error;
     wait_until(max(CLUSTER_TIMEOUT, BOOT_TIMEOUT - clock_gettime(CLOCK_MONOTONIC)), sub {
         $error = eval { $step->(); 1 } ? '' : $@;
@@ -82,94 +88,84 @@ my sub wait_for_cluster ($step) {
     return;
 }
 
-my sub start_unit ($unit, $is_ready = sub { 1 }) {
-    return if eval {
-        systemctl('start', $unit);
-        wait_until(MOUNT_TIMEOUT, $is_ready) or die "timed out\n";
-    };
-    my $error = $@ =~ s/\n\z//r;
-    local $Xbd::Command::error_code; # that of the start counts
-    stop_unit($unit); # else it retries forever
-    die "cannot start $unit ($error): see \"xbd status\" and \"journalctl -u $unit\"\n";
+# Plugins up to 0.1.4 start a unit for each disk. It stays for as long as its guest runs.
+my sub older_unit ($source) {
+    return (is_snapshot($source) ? 'xbd-export' : 'xbd-standby') . "\@$source.service";
 }
 
-# An export keeps serving its snapshot after another host has deleted it and reused the name.
-my sub stop_outdated_export ($source) {
-    return if !-e socket_path($source);
-    my $status = eval { query('status', $source) } or return;
-    my ($volume) = split(/@/, $source);
-    return if grep { $_->{id} eq $status->{snapshot}{id} } query('snapshot', 'list', $volume)->{snapshots}->@*;
-    deactivate($source);
-    die "a deleted snapshot is still in use as $source: stop the tasks that read it\n" if count_clients($source);
+my sub runs_older_unit ($source) {
+    return -l "$UNIT_DIR/invocation:" . older_unit($source);
+}
+
+sub depends_on_older_unit ($source) {
+    return runs_older_unit($source) || runs_older_unit(volume_of($source));
+}
+
+sub restart_older_unit ($source) {
+    systemctl('restart', older_unit($source)) if runs_older_unit($source);
     return;
 }
 
-sub activate ($source) {
-    wait_for_cluster(sub {
-        is_snapshot($source) ? stop_outdated_export($source) : name_standby($source);
-        start_unit(unit($source));
-    });
-    return;
-}
-
-# With NBD, because ublk devices cannot grow on the kernels of Proxmox VE 8 and 9.0.
-sub map_device ($source) {
-    wait_for_cluster(sub { xbd('volume', 'handover', $source) }) if !is_snapshot($source);
-    return untaint(xbd('map', $source, '--driver', 'nbd')->{device});
-}
-
-# A volume of "xbd map" is never handed over, but both hosts of a migration open the TPM state.
-# The file alone would not do: swtpm_setup deletes a regular file to clear it.
-sub map_loop_device ($source) {
-    start_unit("xbd-pve-file\@$source.service", sub { -f file_path($source) });
-    return (list_loop_devices($source))[0] // (losetup('--find', '--show', file_path($source)))[0];
-}
-
-sub unmap ($source) {
-    if (-d "$FILE_DIR/$source") {
-        losetup('--detach', $_) for list_loop_devices($source);
-        stop_unit("xbd-pve-file\@$source.service");
-    }
-    xbd('unmap', $source) if grep { $_->{volume} eq $source } list_devices();
-    return;
-}
-
-# The kernel's NBD client learns a new size only when the export restarts; its I/O waits meanwhile.
-sub grow_device ($volume, $size) {
-    return if !grep { $_->{volume} eq $volume && $_->{size} < $size } list_devices();
-    systemctl('restart', unit($volume));
-    map_device($volume);
-    return;
-}
-
-# A standby without clients gets its volume only if no other host has it.
-sub owns_unused ($volume) {
-    return wait_until(TAKEOVER_TIMEOUT, sub { query('status', $volume)->{shards} }) && !count_clients($volume);
-}
-
-sub stop ($source) {
-    return stop_unit(unit($source));
-}
-
-sub stop_if_unused ($source) {
-    wait_until(DISCONNECT_TIMEOUT, sub { !count_clients($source) }) or return 0;
-    stop($source);
+# Returns whether none is left. $is_forced: also if it does not tell whether it has clients.
+sub stop_older_unit ($source, $is_forced = 0) {
+    return 1 if !runs_older_unit($source);
+    wait_until(DISCONNECT_TIMEOUT, sub { !(eval { query('status', $source)->{clients} } // !$is_forced) }) or return 0;
+    stop_unit(older_unit($source));
     return 1;
 }
 
-# Several tasks may read a snapshot; the last one stops it.
-sub deactivate ($source) {
-    unmap($source);
-    return if stop_if_unused($source) || is_snapshot($source);
-    die "volume $source is in use: a program is connected to " . socket_path($source) . "\n";
+# Those plugins name each host that has used the disk, and their units rely on that. An empty list names all hosts.
+my sub name_this_host ($volume, $info) {
+    my @hosts = $info->{standbys}->@* or return;
+    my $is_closed = $info->{state} eq 'not exported' && !runs_older_unit($volume);
+    return if !$is_closed && any { $_ eq name() } @hosts;
+    xbd('volume', 'standby', $volume, $is_closed ? '--none' : join(',', head(STANDBYS_MAX, name(), @hosts)),
+        '--no-start', '--expect=' . join(',', @hosts));
+    return;
 }
 
-# Proxmox leaves snapshots active after it has copied them.
-sub deactivate_with_snapshots ($volume) {
-    deactivate($volume);
-    opendir(my $dir, settings()->{run_dir}) or return;
-    deactivate($_) for map { /\A(\Q$volume\E@[\w.-]+)\.nbd\z/ } readdir($dir);
+my sub check_majority ($volume, $info) {
+    my @causes = grep { $STOPS_IO{ $_->{code} } } $info->{warnings}->@*;
+    return if !@causes && $info->{reachable};
+    $Xbd::Command::error_code = 'NO_MAJORITY';
+    die "too few nodes of volume $volume respond: see \"xbd status\"\n";
+}
+
+# An export of its own keeps serving a snapshot after another host has deleted it and reused the name.
+my sub offer_snapshot ($source) {
+    my ($volume, $name) = split(/@/, $source);
+    my ($snapshot) = grep { $_->{name} eq $name } query('snapshot', 'list', $volume)->{snapshots}->@*
+        or die "volume $volume has no snapshot $name\n";
+    my $served = listens($source) && eval { query('status', $source)->{snapshot}{id} };
+    die "a deleted snapshot is still in use as $source: stop the tasks that read it\n"
+        if $served && $served ne $snapshot->{id} && !(runs_older_unit($source) && stop_older_unit($source));
+    start_unit(older_unit($source)) if runs_older_unit($volume); # that has the volume's socket
     return;
+}
+
+sub offer ($source, $needs_majority = 0) {
+    my $volume = volume_of($source);
+    my $info = query('volume', 'info', $volume);
+    name_this_host($volume, $info);
+    check_majority($volume, $info) if $needs_majority;
+    start_unit(SERVICE) if !listens($volume);
+    wait_until(OFFER_TIMEOUT, sub { listens($volume) })
+        or die "this host does not offer volume $volume: see \"journalctl -u ${\SERVICE}\"\n";
+    offer_snapshot($source) if is_snapshot($source);
+    return;
+}
+
+# Proxmox also asks for the path of a disk that it has not activated, or that does not exist.
+sub try_to_offer ($source) {
+    my $is_ready = listens(volume_of($source)) && !(is_snapshot($source) && depends_on_older_unit($source));
+    local $@;
+    eval { offer($source) } if !$is_ready;
+    return;
+}
+
+# The service closes a volume some seconds after its last client has left.
+sub await_closed ($volume) {
+    return wait_until(CLOSE_TIMEOUT, sub { query('volume', 'info', $volume)->{state} eq 'not exported' });
 }
 
 1;

@@ -14,10 +14,8 @@ my sub monitor ($vmid, $command, %arguments) {
 }
 
 sub find_nodes ($vmid, $socket) {
-    my @nodes = grep { $_->{drv} eq 'nbd' && $_->{file} =~ /\Q$socket\E(?:"|\z)/ }
+    return map { $_->{'node-name'} } grep { $_->{drv} eq 'nbd' && $_->{file} =~ /\Q$socket\E(?:"|\z)/ }
         monitor($vmid, 'query-named-block-nodes')->@*;
-    die "VM $vmid does not use $socket: stop the VM that does, and resize the disk again\n" if !@nodes;
-    return map { $_->{'node-name'} } @nodes;
 }
 
 # QEMU reconnects only for a request, and an idle guest sends none.

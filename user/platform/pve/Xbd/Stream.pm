@@ -7,9 +7,11 @@ use v5.36;
 use IO::Socket::UNIX;
 use List::Util qw(max min);
 
+use Xbd::Host;
+
 use constant { CHUNK => 1 << 20, BLOCK => 4096, SECTOR => 512, DEPTH => 32, GIB => 1 << 30, SIZE_MAX => 1 << 47 };
-use constant { NBD_FIXED_NO_ZEROES => 3, NBD_OPT_EXPORT_NAME => 1, NBD_WRITE => 1, NBD_DISC => 2, NBD_FLUSH => 3 };
-use constant { NBD_REQUEST => 0x25609513, NBD_REPLY => 0x67446698 };
+use constant { NBD_FIXED_NO_ZEROES => 3, NBD_OPT_GO => 7, NBD_WRITE => 1, NBD_DISC => 2, NBD_FLUSH => 3 };
+use constant { NBD_REQUEST => 0x25609513, NBD_REPLY => 0x67446698, NBD_REP_ACK => 1, NBD_REP_INFO => 3 };
 use constant { TPM_MAGIC => 'nilmptws', TPM_SIZE => 4 << 20 };
 
 # Returns fewer bytes only at the end.
@@ -62,13 +64,19 @@ my sub transmit ($nbd, $data) {
     return write_bytes($nbd->{socket}, $data, "the disk's export");
 }
 
-my sub connect_nbd ($path) {
+my sub connect_nbd ($source) {
+    my ($path, $name) = Xbd::Host::address($source);
     my $socket = IO::Socket::UNIX->new(Peer => $path) or die "cannot connect to $path: $!\n";
     my $nbd = { socket => $socket, sent => 0, completed => 0 };
     die "$path is no NBD server\n" if receive($nbd, 18) !~ /\ANBDMAGICIHAVEOPT/;
-    transmit($nbd, pack('N a8 N N', NBD_FIXED_NO_ZEROES, 'IHAVEOPT', NBD_OPT_EXPORT_NAME, 0));
-    $nbd->{size} = unpack('Q>', receive($nbd, 10));
-    return $nbd;
+    transmit($nbd, pack('N a8 N N/a*', NBD_FIXED_NO_ZEROES, 'IHAVEOPT', NBD_OPT_GO, pack('N/a* n', $name, 0)));
+    while (1) {
+        my ($type, $length) = unpack('x12 N N', receive($nbd, 20));
+        my $data = receive($nbd, $length);
+        return $nbd if $type == NBD_REP_ACK;
+        die "cannot open $source: $data\n" if $type != NBD_REP_INFO;
+        $nbd->{size} = unpack('x2 Q>', $data) if !unpack('n', $data);
+    }
 }
 
 my sub submit ($nbd, $type, $offset = 0, $data = '') {
@@ -114,8 +122,8 @@ sub choose_disk_size ($input) {
 }
 
 # The volume must be empty. nbdcopy would store a pipe's zeroes, and accept a truncated stream.
-sub copy_in ($input, $path) {
-    my $nbd = connect_nbd($path);
+sub copy_in ($input, $volume) {
+    my $nbd = connect_nbd($volume);
     read_chunks($input, sub ($offset, $data) {
         $data .= "\0" x (-length($data) % SECTOR);
         for my $run (find_runs($data)) {
@@ -131,11 +139,11 @@ sub copy_in ($input, $path) {
 }
 
 # The size is the export's, because a snapshot may be smaller than its volume. nbdcopy does not read holes.
-sub copy_out ($path, $fh) {
-    my $nbd = connect_nbd($path); # while it is connected, no other task stops the export
+sub copy_out ($source, $fh) {
+    my $nbd = connect_nbd($source);
     my $size = $nbd->{size};
     my $progress_step = GIB * max(1, int($size / GIB / 50));
-    my $pid = open(my $disk, '-|', 'nbdcopy', '--request-size=' . 4 * CHUNK, "nbd+unix:///?socket=$path", '-')
+    my $pid = open(my $disk, '-|', 'nbdcopy', '--request-size=' . 4 * CHUNK, Xbd::Host::uri($source), '-')
         or die "cannot run nbdcopy: $!\n";
     my $is_done = eval {
         write_bytes($fh, pack('Q<', $size), 'the stream');

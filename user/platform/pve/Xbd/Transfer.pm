@@ -7,6 +7,7 @@ use v5.36;
 use Digest::SHA qw(sha256_hex);
 use Fcntl qw(LOCK_EX LOCK_NB);
 
+use Xbd::Activation;
 use Xbd::Command qw(untaint xbd xbd_unlocked);
 use Xbd::Host;
 use Xbd::Names;
@@ -41,7 +42,7 @@ my sub run_and_clean_up ($work, $leftover, $clean_up) {
 my sub delete_partial_disks ($prefix, $tag) {
     my @volumes = map { $_->{name} } xbd('volume', 'list', '--brief')->{volumes}->@*;
     for my $volume (map { /\A(\Q$prefix\Evm-[0-9]+-partial-$tag)\z/ } @volumes) {
-        Xbd::Host::stop($volume);
+        Xbd::Activation::close_disk($volume);
         xbd('volume', 'delete', $volume, '--with-snapshots');
     }
     return;
@@ -56,22 +57,15 @@ sub import_disk ($input, $prefix, $vmid, $create, $publish) {
     $clean_up->();
     return run_and_clean_up(sub {
         $create->($volume);
-        Xbd::Host::activate($volume);
-        Xbd::Stream::copy_in($input, Xbd::Host::socket_path($volume));
-        Xbd::Host::stop($volume);
+        Xbd::Activation::activate($volume);
+        Xbd::Stream::copy_in($input, $volume);
         return $publish->($volume);
     }, "the volume $volume", $clean_up);
 }
 
-# An export that Proxmox has activated stays active.
-my sub export_source ($fh, $source, $check = sub { }) {
-    my $path = Xbd::Host::socket_path($source);
-    my $was_active = -e $path;
-    return run_and_clean_up(sub {
-        Xbd::Host::activate($source);
-        $check->();
-        Xbd::Stream::copy_out($path, $fh);
-    }, "the export of $source", sub { Xbd::Host::stop_if_unused($source) if !$was_active });
+my sub export_source ($fh, $source) {
+    Xbd::Activation::activate($source);
+    return Xbd::Stream::copy_out($source, $fh);
 }
 
 my sub has_snapshot ($volume, $name) {
@@ -84,7 +78,7 @@ my sub export_volume ($fh, $volume) {
     my $name = "pve.export.$tag";
     my $snapshot = "$volume\@$name";
     my $clean_up = sub {
-        Xbd::Host::stop($snapshot);
+        Xbd::Activation::close_disk($snapshot);
         xbd('snapshot', 'delete', $snapshot) if has_snapshot($volume, $name);
     };
     $clean_up->();
@@ -93,18 +87,15 @@ my sub export_volume ($fh, $volume) {
         my $refusal = $@;
         die $refusal if $Xbd::Command::error_code !~ /\A(?:NO_SPACE|TOO_MANY)\z/;
         # Nearly full stores take no snapshot, and neither do very large disks.
-        return export_source($fh, $volume, sub {
-            Xbd::Host::owns_unused($volume)
-                or die "$volume is in use: stop its guest, because it cannot get a snapshot: $refusal";
-        });
+        Xbd::Activation::deactivate($volume);
+        Xbd::Host::await_closed($volume)
+            or die "$volume is in use: stop its guest, because it cannot get a snapshot: $refusal";
+        return export_source($fh, $volume);
     }, "the snapshot $snapshot", $clean_up);
 }
 
 sub export_disk ($fh, $source) {
-    my ($volume, $snapshot) = split(/@/, $source);
-    return export_volume($fh, $volume) if !defined $snapshot;
-    die "volume $volume has no snapshot $snapshot\n" if !has_snapshot($volume, $snapshot);
-    return export_source($fh, $source);
+    return Xbd::Host::is_snapshot($source) ? export_source($fh, $source) : export_volume($fh, $source);
 }
 
 1;

@@ -11,7 +11,9 @@ use List::Util qw(first min sum0);
 use POSIX qw(ceil);
 use PVE::Cluster;
 
+use Xbd::Activation;
 use Xbd::Command qw(query xbd xbd_unlocked);
+use Xbd::Device;
 use Xbd::Host;
 use Xbd::Names;
 use Xbd::Qemu;
@@ -124,17 +126,41 @@ my sub choose_name ($class, $storeid, $scfg, $vmid, $name, $is_exact) {
     return Xbd::Names::disk($name, $is_exact);
 }
 
+# By process: the disks of a VM that it is starting.
+my %is_starting;
+
+my sub is_vm ($vmid) {
+    my $guest = PVE::Cluster::get_vmlist()->{ids}{$vmid};
+    return $guest && $guest->{type} eq 'qemu';
+}
+
+# Others are only read, or only once.
+my sub gains_from_device ($source) {
+    return $source =~ /\.vm-[0-9]+-disk-[^@]+\z/;
+}
+
 sub path ($class, $scfg, $volname, $storeid, $snap = undef, @) {
     my ($vtype, undef, $vmid) = $class->parse_volname($volname);
-    my $path = 'nbd+unix:///?socket=' . Xbd::Host::socket_path(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
+    Xbd::Host::try_to_offer($source);
+    my $path = $is_starting{$$}{$source} && Xbd::Activation::map_for_guest($source) || Xbd::Host::uri($source);
     return wantarray ? ($path, $vmid, $vtype) : $path;
 }
 
+# OVMF writes a sector for each byte of its variables, so Proxmox opens them with a page cache, which NBD lacks.
 sub qemu_blockdev_options ($class, $scfg, $storeid, $volname, $machine = undef, $options = undef, @) {
     my $source = Xbd::Names::source($storeid, $scfg, $volname, $options->{'snapshot-name'});
+    Xbd::Host::try_to_offer($source);
+    if (gains_from_device($source)) {
+        my $device = Xbd::Activation::map_for_guest($source);
+        $device //= Xbd::Activation::map_loop_device($source) if $options->{hints}{'efi-disk'};
+        return { driver => 'host_device', filename => $device } if $device;
+    }
+    my ($socket, $name) = Xbd::Host::address($source);
     return {
         driver => 'nbd',
-        server => { type => 'unix', path => Xbd::Host::socket_path($source) },
+        server => { type => 'unix', path => $socket },
+        length $name ? (export => $name) : (),
         'reconnect-delay' => int(RECONNECT_DELAY),
     };
 }
@@ -171,6 +197,7 @@ sub status ($class, $storeid, $scfg, @) {
     $df = query('df', '--nodes', join(',', grep { $exists{$_} } keys %chosen)) if %chosen;
     my $wanted = $scfg->{'xbd-replicas'} // REPLICAS;
     my $free = $df->{usable}[$wanted - 1]{free};
+    Xbd::Activation::deactivate_abandoned(); # pvestatd calls this on each host every 10 seconds
     my $used = int(sum0(map { $_->{used} } @nodes) / min($wanted, scalar @nodes));
     return ($used + $free, $free, $used, 1);
 }
@@ -223,7 +250,7 @@ sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snap = undef, @) {
 sub free_image ($class, $storeid, $scfg, $volname, @) {
     my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
     lock_guest($class, $storeid, ($class->parse_volname($volname))[2], sub {
-        Xbd::Host::deactivate_with_snapshots($volume);
+        Xbd::Activation::close_disk_and_snapshots($volume);
         xbd('volume', 'delete', $volume, '--with-snapshots');
     });
     return undef;
@@ -235,7 +262,7 @@ sub create_base ($class, $storeid, $scfg, $volname, @) {
     my $base = Xbd::Names::disk(Xbd::Names::disk($volname) =~ s/\Avm-/base-/r);
     my $snap = Xbd::Names::TEMPLATE_SNAPSHOT();
     return lock_guest($class, $storeid, ($class->parse_volname($volname))[2], sub {
-        Xbd::Host::deactivate_with_snapshots($volume);
+        Xbd::Activation::close_disk_and_snapshots($volume);
         # An interrupted call has left this snapshot, and the guest may have run since.
         xbd('snapshot', 'delete', "$volume\@$snap")
             if grep { $_->{name} eq $snap } xbd('snapshot', 'list', $volume)->{snapshots}->@*;
@@ -251,7 +278,7 @@ sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
     $vmid = ($class->parse_volname($name))[2] if length $name;
     return lock_guest($class, $storeid, $vmid, sub {
         my $disk = choose_name($class, $storeid, $scfg, $vmid, $name, Xbd::Names::is_exact($volname));
-        Xbd::Host::deactivate_with_snapshots($volume);
+        Xbd::Activation::close_disk_and_snapshots($volume);
         xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
         return "$storeid:$disk";
     });
@@ -263,31 +290,38 @@ sub volume_resize ($class, $scfg, $storeid, $volname, $bytes, $running = 0, $sna
     my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
     my $vmid = ($class->parse_volname($volname))[2];
     my $wanted = round_up($bytes, Xbd::Names::is_exact($volname));
-    my @nodes = $running ? Xbd::Qemu::find_nodes($vmid, Xbd::Host::socket_path($volume)) : ();
+    my ($socket) = Xbd::Host::address($volume);
+    my @nodes = $running ? Xbd::Qemu::find_nodes($vmid, $socket) : ();
+    Xbd::Activation::deactivate($volume) if !$running && is_vm($vmid);
+    my $device = Xbd::Device::find($volume);
+    die "VM $vmid does not use $socket: stop the VM that does, and resize the disk again\n"
+        if $running && !@nodes && !$device;
+    Xbd::Device::check_can_grow($device) if $device;
     my @resize = ('volume', 'resize', $volume, '--thin', '--size', $wanted);
     my ($size) = xbd(@resize)->{size} =~ /\A([0-9]+)\z/;
-    Xbd::Host::grow_device($volume, $size);
-    return 1 if !$running;
+    Xbd::Device::grow($volume, $size);
+    return 1 if !@nodes;
     xbd('volume', 'handover', $volume); # only the owner's clients can be reconnected
     Xbd::Qemu::reconnect($vmid, \@nodes, $size, sub { xbd(@resize, '--reconnect') });
     return 1;
 }
 
 sub volume_snapshot ($class, $scfg, $storeid, $volname, $snap, @) {
+    Xbd::Device::flush(Xbd::Names::volume($storeid, $scfg, $volname)) if is_vm(($class->parse_volname($volname))[2]);
     xbd_unlocked('snapshot', 'create', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap));
     return undef;
 }
 
 sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snap, @) {
     check_writable($class, $volname);
-    Xbd::Host::deactivate(Xbd::Names::volume($storeid, $scfg, $volname));
+    Xbd::Activation::close_disk(Xbd::Names::volume($storeid, $scfg, $volname));
     xbd('snapshot', 'rollback', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap));
     return undef;
 }
 
 sub volume_snapshot_delete ($class, $scfg, $storeid, $volname, $snap, @) {
     my $snapshot = Xbd::Names::snapshot($storeid, $scfg, $volname, $snap);
-    Xbd::Host::deactivate($snapshot);
+    Xbd::Activation::close_disk($snapshot);
     xbd('snapshot', 'delete', $snapshot);
     return undef;
 }
@@ -377,27 +411,30 @@ sub deactivate_storage (@) {
     return 1;
 }
 
-sub activate_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
-    Xbd::Host::activate(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+# Only the start of a guest passes hints. A machine version before 10.0 then asks for the path.
+sub activate_volume ($class, $storeid, $scfg, $volname, $snap = undef, $cache = undef, $hints = undef, @) {
+    my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
+    Xbd::Activation::activate($source);
+    $is_starting{$$}{$source} = 1 if $hints && gains_from_device($source) && is_vm(($class->parse_volname($volname))[2]);
     return 1;
 }
 
 sub deactivate_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
-    Xbd::Host::deactivate(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
+    delete $is_starting{$$}{$source};
+    Xbd::Activation::deactivate($source);
     return 1;
 }
 
 # Of a VM's disks, Proxmox maps only the TPM state.
 sub map_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
     my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
-    my $guest = PVE::Cluster::get_vmlist()->{ids}{ ($class->parse_volname($volname))[2] };
-    Xbd::Host::activate($source);
-    return Xbd::Host::map_loop_device($source) if $guest && $guest->{type} eq 'qemu';
-    return Xbd::Host::map_device($source);
+    return Xbd::Activation::map_loop_device($source) if is_vm(($class->parse_volname($volname))[2]);
+    return Xbd::Activation::map_for_container($source);
 }
 
 sub unmap_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
-    Xbd::Host::unmap(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    Xbd::Activation::deactivate(Xbd::Names::source($storeid, $scfg, $volname, $snap));
     return 1;
 }
 

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# The block devices of disks on this host. A source is VOLUME or VOLUME@SNAPSHOT.
+package Xbd::Device;
+
+use v5.36;
+
+use List::Util qw(first);
+use POSIX qw(uname);
+
+use Xbd::Command qw(program query untaint xbd);
+use Xbd::Host;
+
+my %IS_IN_USE = map { $_ => 1 } qw(IN_USE IN_USE_HERE);
+
+our $LVMCONFIG = '/usr/sbin/lvmconfig';
+
+my sub file_path ($source) {
+    return "$Xbd::Host::FILE_DIR/$source/data";
+}
+
+my sub file_unit ($source) {
+    return "xbd-pve-file\@$source.service";
+}
+
+my sub list_loop_devices ($source) {
+    return if !-d "$Xbd::Host::FILE_DIR/$source";
+    return program('losetup', '--noheadings', '--output', 'NAME', '--associated', file_path($source));
+}
+
+# As "xbd map" lists it, or undef.
+sub find ($source) {
+    return first { $_->{volume} eq $source } query('map')->@*;
+}
+
+my sub is_ublk ($device) {
+    return $device->{kernel_device} =~ /ublk/;
+}
+
+# The host would activate a guest's volume groups. The package adds this filter unless LVM has one already.
+my sub is_hidden_from_lvm () {
+    return !-x $LVMCONFIG || grep { m{"r.\^?/dev/xbd/} } program($LVMCONFIG, '--typeconfig', 'full', 'devices');
+}
+
+# A ublk device for a VM, or undef.
+sub map_for_guest ($volume) {
+    return undef if !is_hidden_from_lvm();
+    my $device = eval { xbd('map', $volume, '--guest', '--sector-size', 512) };
+    warn "$volume uses NBD: $@" if !$device && $Xbd::Command::error_code ne 'UNSAFE' && -e '/dev/ublk-control';
+    return $device && untaint($device->{device});
+}
+
+# With NBD, because ublk devices cannot grow on the kernels of Proxmox VE 8 and 9.0.
+sub map_for_container ($source) {
+    Xbd::Host::wait_for_cluster(sub { xbd('volume', 'handover', $source) }) if !Xbd::Host::is_snapshot($source);
+    return untaint(xbd('map', $source, '--driver', 'nbd')->{device});
+}
+
+# It has a page cache, and both hosts of a migration can open it.
+# The file alone would not do: swtpm_setup deletes a regular file to clear it.
+sub map_loop_device ($source) {
+    Xbd::Host::start_unit(file_unit($source), sub { -f file_path($source) });
+    return (list_loop_devices($source))[0] // (program('losetup', '--find', '--show', file_path($source)))[0];
+}
+
+# QEMU never flushes EFI variables.
+sub flush ($volume) {
+    program('sync', $_) for list_loop_devices($volume), grep { -b } "/dev/xbd/$volume";
+    return;
+}
+
+# The kernel detaches a loop device that is open only when it is closed.
+my sub remove_loop_device ($source) {
+    return 1 if !-d "$Xbd::Host::FILE_DIR/$source";
+    program('losetup', '--detach', $_) for list_loop_devices($source);
+    Xbd::Command::wait_until(Xbd::Host::DISCONNECT_TIMEOUT(), sub { !list_loop_devices($source) }) or return 0;
+    Xbd::Host::stop_unit(file_unit($source));
+    return 1;
+}
+
+# Leaves those that are in use, and returns whether all are gone.
+sub remove_unused ($source) {
+    my $is_gone = remove_loop_device($source);
+    return $is_gone if !find($source) || eval { xbd('unmap', $source) };
+    my ($error, $code) = ($@, $Xbd::Command::error_code);
+    return 0 if $IS_IN_USE{$code};
+    die $error if find($source); # xbd removes the device of a guest that has migrated
+    return $is_gone;
+}
+
+sub check_can_grow ($device) {
+    my ($major, $minor) = (uname())[2] =~ /\A([0-9]+)\.([0-9]+)/;
+    return if !is_ublk($device) || $major > 6 || $major == 6 && $minor >= 16;
+    die "$device->{device} is in use, and cannot grow before Linux 6.16: stop the guest, and resize the disk again\n";
+}
+
+sub grow ($volume, $size) {
+    my $device = find($volume);
+    return if !$device || $device->{size} >= $size;
+    if (is_ublk($device)) {
+        xbd('map', $volume, '--shared');
+    } else {
+        Xbd::Host::restart_older_unit($volume); # its connections keep their size
+        map_for_container($volume);
+    }
+    die "volume $volume has grown, but not $device->{device}: see \"xbd status\"\n" if find($volume)->{size} < $size;
+    return;
+}
+
+1;

@@ -357,14 +357,14 @@ static void wake_link(void *link)
 	loop_task_wake(&((struct link *)link)->task);
 }
 
-/* Key commands must inherit neither. */
+/* Key commands must inherit neither. Returns the copy, or a negative errno. */
 static int move_standard_fd(int fd)
 {
 	int copy = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
-	if (null < 0 || dup2(null, fd) < 0)
-		copy = -1;
+	if (copy < 0 || null < 0 || dup2(null, fd) < 0)
+		copy = -errno;
 	if (null >= 0)
 		close(null);
 	return copy;
@@ -401,7 +401,10 @@ int on_demand_run(const char *name)
 	log_open(LOG_WORKER, name, false);
 	(void)prctl(PR_SET_NAME, "xbd-worker"); /* in place of "exe" */
 	unsetenv("NOTIFY_SOCKET");
-	if (l.mailbox < 0 || recv(l.orders, &conf, sizeof(conf), MSG_TRUNC) != sizeof(conf))
+	if (l.orders < 0 || l.mailbox < 0)
+		return log_failed(l.orders < 0 ? l.orders : l.mailbox,
+				  "cannot redirect to /dev/null", NULL);
+	if (recv(l.orders, &conf, sizeof(conf), MSG_TRUNC) != sizeof(conf))
 		return log_failed(-EPROTO, "cannot start", "only \"xbd service run\" starts this");
 	err = worker_new(&l.worker,
 			 &(struct worker_config){.conf = &conf, .is_for_many = true, .name = name});

@@ -308,7 +308,7 @@ int cmd_volume_set(struct cli *c)
 	struct rate_limits l = {.iops = (uint32_t)cmd_opt_number(&c->line, "max-iops", UINT32_MAX),
 				.bandwidth = cmd_opt_size(&c->line, "max-bandwidth", UINT64_MAX),
 				.burst_s = (uint32_t)cmd_opt_number(&c->line, "burst", UINT32_MAX)};
-	const char *label = cmd_opt(&c->line, "label");
+	const char *label = cmd_opt(&c->line, "label"), *node = cmd_opt(&c->line, "witness");
 	char witness[XBD_NAME_MAX + 1] = "";
 
 	if (check_witness_option(c, count) || check_label(c, label))
@@ -317,7 +317,7 @@ int cmd_volume_set(struct cli *c)
 		return cli_usage(c,
 				 "--limit caps the copying for --replicas; to limit clients, use "
 				 "--max-iops or --max-bandwidth");
-	if (!count && !has_limits && !label && !cmd_opt(&c->line, "witness"))
+	if (!count && !has_limits && !label && !node)
 		return cli_usage(c, "specify --replicas, --witness, --max-iops, --max-bandwidth, "
 				    "--burst or --label");
 	if (bandwidth && l.bandwidth &&
@@ -325,6 +325,9 @@ int cmd_volume_set(struct cli *c)
 		return cli_usage(c, "--max-bandwidth: must be 128K to 1T bytes per second, such as "
 				    "100M, or 0 for no limit");
 	if (count && has_limits && cli_result(c, volume_check_limits(&c->cluster, name, l)))
+		return CMD_FAILED;
+	if (count && node && strcmp(node, WITNESS_DECLINED) &&
+	    cli_result(c, witness_check_name(&c->cluster, name, node)))
 		return CMD_FAILED;
 	if (count && cli_result(c, replicas_set_count(&c->cluster, name, count, &old)))
 		return CMD_FAILED;

@@ -190,6 +190,10 @@ start 4 "$xbd" witness run
 ok ', witness' node add n4 "$(at 4)"
 refused 'is a witness' volume create v5 --size 10M --replicas 1 --nodes n4
 refused 'is not a witness' volume create v5 --size 10M --replicas 2 --witness "$n3"
+ok '3 replicas' volume create v6 --size 10M
+refused 'is not a witness' volume set v6 --replicas 2 --witness n1
+ok '"replicas": 3,' --json volume info v6
+ok 'deleted' volume delete v6
 ok '2 replicas' volume create v5 --size 10M --replicas 2 --nodes n1,n2 --witness n4
 stop 4
 stop 1

@@ -188,6 +188,14 @@ static int set_once(struct op *op, const char *node)
 	return err;
 }
 
+int witness_check_name(struct cluster *cl, const char *volume, const char *node)
+{
+	const struct meta_node *found;
+	struct op op;
+
+	return op_end(&op, op_begin(&op, cl, volume, OP_NODES) ?: witness_find(&op, node, &found));
+}
+
 int witness_set(struct cluster *cl, const char *volume, const char *node,
 		char name[XBD_NAME_MAX + 1])
 {

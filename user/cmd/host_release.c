@@ -39,16 +39,6 @@ struct watch {
 	pid_t remover;
 };
 
-/* The caller frees *d. */
-static unsigned list_devices(struct mapped_device **d)
-{
-	unsigned max = device_list(NULL, NULL, 0), n;
-
-	*d = calloc(max + 1, sizeof(**d));
-	n = *d ? device_list(NULL, *d, max) : 0;
-	return n < max ? n : max;
-}
-
 /* The stop job of a device unit only waits for its removal. */
 static bool is_any_unit_stopping(const char *jobs)
 {
@@ -108,7 +98,7 @@ static pid_t start_unmap(struct cli *c, const struct mapped_device *d, bool forc
 static int unmap_all(struct cli *c, bool force)
 {
 	struct mapped_device *d;
-	unsigned n = list_devices(&d);
+	unsigned n = map_list_devices(&d);
 	bool failed = false;
 
 	for (unsigned i = 0; i < n; i++)
@@ -123,7 +113,7 @@ static int release_all(struct cli *c, bool is_shutdown)
 {
 	char *jobs = is_shutdown ? list_jobs() : NULL;
 	struct mapped_device *d;
-	unsigned n = list_devices(&d);
+	unsigned n = map_list_devices(&d);
 
 	if (n)
 		holders_release(d, n, jobs ?: "", report_holder);
@@ -254,7 +244,7 @@ int cmd_host_release(struct cli *c)
 		return cli_error(c, -ERR_UNSAFE,
 				 "the host is not shutting down, so nothing was released; --force "
 				 "terminates the users of all mapped devices anyway");
-	n = list_devices(&d);
+	n = map_list_devices(&d);
 	if (is_shutdown)
 		host_shutdown_begin(&shutdown, &c->cluster, n);
 	w = calloc(n + 1, sizeof(*w));

@@ -20,14 +20,23 @@
 #include "serve/device/map.h"
 #include "sys/io/file.h"
 
+unsigned map_list_devices(struct mapped_device **d)
+{
+	unsigned max = device_list(NULL, NULL, 0), n;
+
+	*d = calloc(max + 1, sizeof(**d));
+	n = *d ? device_list(NULL, *d, max) : 0;
+	return n < max ? n : max;
+}
+
 json_t *map_list(void)
 {
-	static struct mapped_device d[256];
-	unsigned n = device_list(NULL, d, 256);
+	struct mapped_device *d;
+	unsigned n = map_list_devices(&d);
 	char device[128], kernel[32], mounted[PATH_MAX];
 	json_t *list = json_array();
 
-	for (unsigned i = 0; i < n && i < 256; i++) {
+	for (unsigned i = 0; i < n; i++) {
 		snprintf(device, sizeof(device), DEVICE_DIR "/%s", d[i].volume);
 		snprintf(kernel, sizeof(kernel), "/dev/%s", d[i].name);
 		device_mount_point(&d[i], mounted, sizeof(mounted));
@@ -37,6 +46,7 @@ json_t *map_list(void)
 					"size", (json_int_t)d[i].size, "read_only", d[i].read_only,
 					"mounted", mounted, "sector_size", (int)d[i].sector_size));
 	}
+	free(d);
 	return list;
 }
 

@@ -6,6 +6,8 @@
 #include "cmd/cli.h"
 #include "serve/device/device.h"
 
+/* Returns their number. The caller frees *d. */
+unsigned map_list_devices(struct mapped_device **d);
 /* [{"volume","device","kernel_device","size","read_only","mounted"}] */
 json_t *map_list(void);
 /* As a table; nothing if the list is empty. */

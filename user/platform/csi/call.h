@@ -27,7 +27,8 @@ struct call {
 	const void *request;
 	uint8_t *reply;
 	size_t reply_size;
-	int exit_status; /* of the last program; -1 = it did not exit */
+	int exit_status;   /* of the last program; -1 = it did not exit */
+	char xbd_code[32]; /* of the last program that failed */
 	char why[GRPC_ERROR_MAX];
 };
 

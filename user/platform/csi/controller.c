@@ -173,6 +173,18 @@ int controller_expand(struct call *c)
 		       ?: call_reply(c, &reply.base);
 }
 
+/* Only INVALID_ARGUMENT lets the user return a claim to its former attributes class. */
+static bool is_infeasible(const struct call *c)
+{
+	static const char *const codes[] = {"INVALID", "NO_SPACE", "TOO_LARGE", "TOO_MANY",
+					    "UNSAFE"};
+
+	for (size_t i = 0; i < COUNT(codes); i++)
+		if (!strcmp(c->xbd_code, codes[i]))
+			return true;
+	return false;
+}
+
 /* A change of the replicas may outlast the call, so it does not keep others from the volume. */
 int controller_modify(struct call *c)
 {
@@ -183,15 +195,16 @@ int controller_modify(struct call *c)
 	int code = parameters_add_mutable(c, r->mutable_parameters, r->n_mutable_parameters, &p);
 	unsigned n = 3;
 
-	code = code ?: REQUIRE(c, *r->volume_id, "volume_id") ?: call_lock(c, "modify", r->volume_id);
-	code = code ?: volume_get(c, r->volume_id, &info);
+	code = code ?: REQUIRE(c, *r->volume_id, "volume_id");
+	code = code ?: call_lock(c, "modify", r->volume_id) ?: volume_get(c, r->volume_id, &info);
 	if (code)
 		return code;
 	for (size_t i = 0; i < r->n_mutable_parameters && n + 2 < WORDS_MAX; i++) {
 		words[n++] = parameter_name_option(r->mutable_parameters[i]->key);
 		words[n++] = r->mutable_parameters[i]->value;
 	}
-	return n > 3 ? run_xbd(c, NULL, words) : GRPC_OK;
+	code = n > 3 ? run_xbd(c, NULL, words) : GRPC_OK;
+	return code && is_infeasible(c) ? GRPC_INVALID_ARGUMENT : code;
 }
 
 int controller_get_volume(struct call *c)

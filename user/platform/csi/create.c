@@ -219,10 +219,14 @@ static int parse_parameters(struct creation *n)
 {
 	const Csi__Create *r = n->request;
 	int code = parameters_parse(n->c, r->parameters, r->n_parameters, &n->p);
+	uint64_t replicas = n->p.replicas;
 
 	if (code)
 		return code;
-	return parameters_add_mutable(n->c, r->mutable_parameters, r->n_mutable_parameters, &n->p);
+	code = parameters_add_mutable(n->c, r->mutable_parameters, r->n_mutable_parameters, &n->p);
+	if (n->p.replicas != replicas && n->p.replicas != 2)
+		n->p.witness = NULL;
+	return code;
 }
 
 static int check_request(struct creation *n)

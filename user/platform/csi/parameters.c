@@ -81,7 +81,6 @@ int parameters_parse(struct call *c, Csi__Pair *const *pairs, size_t n, struct p
 const char *parameter_name_option(const char *key)
 {
 	static const char *const names[][2] = {{"replicas", "--replicas"},
-					       {"witness", "--witness"},
 					       {"maxIops", "--max-iops"},
 					       {"maxBandwidth", "--max-bandwidth"}};
 
@@ -97,8 +96,7 @@ int parameters_add_mutable(struct call *c, Csi__Pair *const *pairs, size_t n, st
 		if (parameter_name_option(pairs[i]->key)
 			    ? parse_pair(c, pairs[i]->key, pairs[i]->value, p)
 			    : SET_WHY(c->why, -1,
-				      "cannot be changed; use replicas, witness, maxIops or "
-				      "maxBandwidth"))
+				      "cannot be changed; use replicas, maxIops or maxBandwidth"))
 			return FAIL(c, GRPC_INVALID_ARGUMENT, "parameter %s: %s", pairs[i]->key,
 				    c->why);
 	return GRPC_OK;

@@ -95,8 +95,9 @@ static int read_errors(struct call *c, const struct program *p, int default_code
 	error = json_object_get(line, "error");
 	text += n > MESSAGE_MAX ? n - MESSAGE_MAX : 0;
 	call_explain(c, "%s failed: %s", p->words[0], error ? get_text(error, "message") : text);
+	snprintf(c->xbd_code, sizeof(c->xbd_code), "%s", get_text(error, "code"));
 	for (size_t i = 0; i < COUNT(xbd_errors); i++)
-		if (!strcmp(get_text(error, "code"), xbd_errors[i].name))
+		if (!strcmp(c->xbd_code, xbd_errors[i].name))
 			return xbd_errors[i].code;
 	return default_code;
 }

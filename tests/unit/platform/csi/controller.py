@@ -119,13 +119,13 @@ def test_attributes_class_changes_replicas_and_limits():
         v = xbd("volume", "info", "tuned")
         return v["replicas"], v["copies"], v["limits"]["iops"], v["limits"]["bandwidth"]
 
-    d.twice("CreateVolume", **creation("tuned", parameters=pairs(replicas=3, maxIops=9), mutable_parameters=pairs(replicas=1)))
+    d.twice("CreateVolume", **creation("tuned", parameters=pairs(replicas=2, witness="w", maxIops=9),
+                                       mutable_parameters=pairs(replicas=1)))
     assert describe() == (1, 1, 9, 0)
     d.twice("ControllerModifyVolume", volume_id="tuned", mutable_parameters=pairs(replicas=3, maxBandwidth="10M"))
     assert describe() == (3, 3, 9, 10 * MIB)
-    for code, change in ("INVALID_ARGUMENT", {"thin": "true"}), ("INVALID_ARGUMENT", {"maxIops": "--burst"}), \
-                        ("RESOURCE_EXHAUSTED", {"replicas": 4, "maxIops": 0}):
-        d.refuses(code, "ControllerModifyVolume", volume_id="tuned", mutable_parameters=pairs(**change))
+    for change in {"thin": "true"}, {"maxIops": "--burst"}, {"replicas": 4, "maxIops": 0}, {"replicas": 2, "witness": "w"}:
+        d.refuses("INVALID_ARGUMENT", "ControllerModifyVolume", volume_id="tuned", mutable_parameters=pairs(**change))
     d.refuses("NOT_FOUND", "ControllerModifyVolume", volume_id="none", mutable_parameters=pairs(maxIops=1))
     d.refuses("INVALID_ARGUMENT", "CreateVolume", **creation("odd", mutable_parameters=pairs(thin="true")))
     assert describe() == (3, 3, 9, 10 * MIB)

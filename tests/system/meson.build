@@ -165,7 +165,7 @@ system_tests = [
         'proxmox_uses_the_plugin', ['export_in_use', 'interrupted_exports', 'encrypted_disk', 'many_shards', 'full_stores']],
     ['full', 300, [], 'proxmox_guests_migrate', 'proxmox_uses_the_plugin', ['migration', 'tpm_state', 'odd_sizes']],
     ['full', 300, [], 'proxmox_tasks_run_in_parallel',
-        'proxmox_uses_the_plugin', ['parallel_tasks', 'efi_variables', 'start_before_the_stores']],
+        'proxmox_uses_the_plugin', ['parallel_tasks', 'efi_variables', 'long_task', 'start_before_the_stores']],
     ['full', 1600, ['packages'], 'proxmox_runs_on_a_managed_cluster'],
     ['full', 1800, ['packages', 'server'], 'a_proxmox_guest_runs_on_ublk_6.12', 'a_proxmox_guest_runs_on_ublk', ['6.12']],
     ['full', 300, ['alone'], 'volumes_share_a_disk'],

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """Usage: scenarios.py DIRECTORY SCENARIO...; see proxmox_uses_the_plugin."""
+import contextlib
 import json
 import mmap
 import os
@@ -8,7 +9,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 
-from proxmox import Guest, HERE, Host, Machine, SERVICE, expect, finish_handshake
+from proxmox import Guest, HERE, Host, Machine, SERVICE, Task, expect, finish_handshake
 from qemu_machine import Qemu, wait_until
 from tasks import run_parallel_tasks
 from transfers import Transfers
@@ -179,6 +180,33 @@ def efi_variables():
     with open(two.call("map_volume", disk, "s"), "rb") as file:
         expect(file.read(3072), b"\7" * 3072, "the snapshot on a loop device")
     two.call("unmap_volume", disk, "s")
+    one.call("free_image", disk)
+
+
+def long_task():
+    """A backup job has started a guest, which moves to the other host and back while the job goes on."""
+    def exchange(device, new):
+        with open(device, "r+b", 0) as file:
+            old = file.read(1)
+            os.pwrite(file.fileno(), new, 0)
+            os.fsync(file.fileno())
+        return old
+
+    disk = one.call("alloc_image", 100, "raw", None, 4096)
+    job = Task(one)
+    device = job.call("map_volume", disk)
+    exchange(device, b"1")
+    with open(device, "rb", 0) as cached:  # the kernel drops the cache at the last close
+        cached.read(1)
+        one.call("deactivate_volume", disk)
+        expect(exchange(two.call("map_volume", disk), b"2"), b"1", "the state on the second host")
+        two.call("deactivate_volume", disk)
+        expect(one.call("map_volume", disk), device, "the job's device")
+        with contextlib.suppress(OSError):
+            expect(os.pread(cached.fileno(), 1, 0), b"2", "what the job's device returns")
+    os.utime(f"{directory}/1/files/.claims/tank.{disk}", (0, 0))
+    expect(exchange(one.call("map_volume", disk), b"3"), b"2", "the state after the claim has expired")
+    job.end()
     one.call("free_image", disk)
 
 

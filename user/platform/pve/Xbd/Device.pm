@@ -59,7 +59,11 @@ sub map_for_container ($source) {
 # The file alone would not do: swtpm_setup deletes a regular file to clear it.
 sub map_loop_device ($source) {
     Xbd::Host::start_unit(file_unit($source), sub { -f file_path($source) });
-    return (list_loop_devices($source))[0] // (program('losetup', '--find', '--show', file_path($source)))[0];
+    my ($device) = list_loop_devices($source);
+    return (program('losetup', '--find', '--show', file_path($source)))[0] if !$device;
+    # Drops the caches, because another host may have written since.
+    program('dd', "if=$_", 'iflag=nocache', 'count=0', 'status=none') for $device, file_path($source);
+    return $device;
 }
 
 # QEMU never flushes EFI variables.

@@ -291,9 +291,10 @@ sub volume_resize ($class, $scfg, $storeid, $volname, $bytes, $running = 0, $sna
     my $vmid = ($class->parse_volname($volname))[2];
     my $wanted = round_up($bytes, Xbd::Names::is_exact($volname));
     my ($socket) = Xbd::Host::address($volume);
-    my @nodes = $running ? Xbd::Qemu::find_nodes($vmid, $socket) : ();
     Xbd::Activation::deactivate($volume) if !$running && is_vm($vmid);
     my $device = Xbd::Device::find($volume);
+    my @nodes = $running ? eval { Xbd::Qemu::find_nodes($vmid, $socket) } : ();
+    die $@ if $running && $@ && !$device; # the disk may be named for another VM than the one that has its device
     die "VM $vmid does not use $socket: stop the VM that does, and resize the disk again\n"
         if $running && !@nodes && !$device;
     Xbd::Device::check_can_grow($device) if $device;

@@ -87,7 +87,7 @@ my sub drop_claim ($source) {
     return;
 }
 
-# Only saves time: the attempt to remove a device that is open takes seconds.
+# Its devices are then open, so claims can expire early, and an attempt to remove them would only waste seconds.
 my sub is_guest_running ($source) {
     my ($vmid) = $source =~ /\.(?:vm|base)-([0-9]+)-/ or return 0;
     return -e "$PID_DIR/$vmid.pid" || -d "/sys/fs/cgroup/lxc/$vmid";

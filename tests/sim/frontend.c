@@ -52,6 +52,14 @@ static void release_pages(void *at, size_t bytes)
 
 static const struct page_ops pages = {reserve_pages, commit_pages, discard_pages, release_pages};
 
+static bool is_overtaken(const struct sim *s, const struct sim_channel *c)
+{
+	for (unsigned i = HOST_CO0; c->left_at && i < HOSTS_MAX; i++)
+		if (s->host[i].written_at >= c->left_at)
+			return true;
+	return false;
+}
+
 static void submit_part(void *ctx, struct co_req *req)
 {
 	struct front *f = ctx;
@@ -60,6 +68,8 @@ static void submit_part(void *ctx, struct co_req *req)
 	struct sim_channel *c = container_of(part->request->channel, struct sim_channel, ch);
 	bool changes = req->kind == CO_WRITE || req->kind == CO_TRIM || req->kind == CO_ZERO;
 
+	if (changes && c->is_path && is_overtaken(h->sim, c))
+		sim_fail(h->sim, "host %u makes a write that its client has given up", h->id);
 	if (c->left_held)
 		sim_fail(h->sim, "host %u resumes a request of a client that has left", h->id);
 	if (changes && c->wrote_at && c->wrote_at < f->foreign_write_at)
@@ -142,6 +152,39 @@ void front_reconnect(struct host *h)
 		blk_channel_open(&c->ch, &f->blk, &channel_ops, NULL, f);
 		f->current = c;
 		return;
+	}
+}
+
+static void wake_path(struct blk_channel *ch)
+{
+	host_touch(((struct front *)ch->ctx)->h);
+}
+
+void front_add_path(struct host *h, const char *client, bool is_shared)
+{
+	static const struct blk_channel_ops ops = {.done = handle_completion, .wake = wake_path};
+	struct front *f = h->front;
+	struct sim_channel *c = f->path;
+
+	while (c->is_path)
+		c++;
+	XBD_ASSERT(c < f->path + FRONT_CHANNELS);
+	snprintf(c->path.client, sizeof(c->path.client), "%s", client);
+	c->path.is_shared = is_shared;
+	c->is_path = true;
+	blk_path_open(&c->path, &f->blk, &ops, NULL, f, host_now(h) + KEEP_ALIVE_NS);
+	blk_path_set_ready(&c->path, host_now(h) + KEEP_ALIVE_NS);
+	f->current = c;
+	host_touch(h);
+}
+
+static void keep_paths_alive(struct front *f)
+{
+	for (struct sim_channel *c = f->path; c < f->path + FRONT_CHANNELS && c->is_path; c++) {
+		if (!c->left_at)
+			blk_path_renew(&c->path, f->now_ns + KEEP_ALIVE_NS);
+		if (c->path.state == BLK_PATH_DEAD && !has_requests(c))
+			blk_path_close(&c->path);
 	}
 }
 
@@ -249,9 +292,16 @@ void front_submit(struct host *h, struct co_req *r)
 	size_t first =
 		data && prng_percent(&s->fronts, 30) ? prng_below(&s->fronts, r->len) : r->len;
 
-	if (!f->current || f->current->ch.fenced ||
-	    (s->faulty && s->opt.standby && prng_percent(&s->fronts, 2)))
+	if (f->current && f->current->is_path && !s->liveness) {
+		if (f->current->path.state != BLK_PATH_ACTIVE) {
+			r->res = -XBD_EFENCED;
+			r->done(r);
+			return;
+		}
+	} else if (!f->current || f->current->is_path || f->current->ch.fenced ||
+		   (s->faulty && s->opt.standby && prng_percent(&s->fronts, 2))) {
 		front_reconnect(h);
+	}
 	while (q->r)
 		q++;
 	XBD_ASSERT(q < f->request + FRONT_REQUESTS);
@@ -276,6 +326,7 @@ enum handover_event front_run(struct host *h)
 	enum handover_event event;
 
 	f->now_ns = host_now(h);
+	keep_paths_alive(f);
 	blk_run(&f->blk);
 	if (h->dies)
 		return HANDOVER_NOTHING;

@@ -11,10 +11,15 @@
 
 #define FRONT_CHANNELS 4u
 #define FRONT_REQUESTS 96u
+#define KEEP_ALIVE_NS  (3000 * MS)
 
 /* A channel, and what the simulator knows of its client. */
 struct sim_channel {
-	struct blk_channel ch;
+	union {
+		struct blk_channel ch;
+		struct blk_path path; /* see play_multipath.c */
+	};
+	bool is_path;
 	uint64_t wrote_at; /* its first change reached a coordinator; 0 = none did */
 	uint64_t left_at;  /* 0 = the client is there */
 	bool left_held;	   /* it left while requests were held */
@@ -37,6 +42,7 @@ struct front {
 	uint64_t unwell_at;	   /* when the status last showed a problem */
 	uint64_t foreign_write_at; /* the newest of another host when this one got the volume */
 	struct sim_channel channel[FRONT_CHANNELS], *current;
+	struct sim_channel path[FRONT_CHANNELS];
 	struct front_request request[FRONT_REQUESTS];
 };
 
@@ -49,6 +55,8 @@ void front_submit(struct host *h, struct co_req *r);
 enum handover_event front_run(struct host *h);
 /* The client disconnects without waiting for its requests, and a new one connects. */
 void front_reconnect(struct host *h);
+/* A multipath client connects, and sends the next requests there. */
+void front_add_path(struct host *h, const char *client, bool is_shared);
 /* It is a standby without requests, and nothing keeps its volume here. */
 bool front_can_park(struct host *h);
 /* After handover_suspend: forgets all that a parcel does not carry. */

@@ -15,7 +15,7 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c',
     'ondisk.c', 'options.c', 'options_text.c',
     'pairs.c', 'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c',
-    'play_main.c', 'play_net.c', 'play_script.c', 'play_snapshots.c', 'play_standby.c',
+    'play_main.c', 'play_multipath.c', 'play_net.c', 'play_script.c', 'play_snapshots.c', 'play_standby.c',
     'play_watch.c', 'rdamage.c', 'readers.c',
     'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'scrub.c',
     'shim.c', 'slower.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',

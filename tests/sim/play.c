@@ -286,6 +286,10 @@ static void still_hold(struct play *p)
 	X("CO park its clients", play_park, NULL, "and a new process adopts them")                 \
 	X("CO lose its clients", play_disconnect, NULL, "which have no requests")                  \
 	X("CO get a second client", play_add_client, NULL, "which sends the next requests")        \
+	X("CO get a path of NAME", play_add_path, NULL, "a client, which sends requests there")    \
+	X("paths to CO are abandoned", play_abandon_paths, NULL, "without a word to it")           \
+	X("CO get the late write NAME to BLOCK", play_deliver_late_write, NULL, "on its 1st path") \
+	X("CO has NUMBER active paths", play_await_paths, NULL, "at last, whatever rule is off")   \
 	X("CO is told to take over", play_summon, serves, "as by volume handover")                 \
 	X("CO begin to reload", play_begin_reload, NULL, "its metadata, and only watches")         \
 	X("CO has reloaded", play_end_reload, NULL, "its metadata")                                \

@@ -247,6 +247,12 @@ void play_finds_volume_in_use(struct play *p);
 void play_park(struct play *p);
 void play_disconnect(struct play *p);
 
+/* play_multipath.c */
+void play_add_path(struct play *p);
+void play_abandon_paths(struct play *p);
+void play_deliver_late_write(struct play *p);
+void play_await_paths(struct play *p);
+
 static inline struct host *the_co(struct play *p)
 {
 	return &p->s->host[__builtin_ctz(p->a.hosts[0])];

@@ -15,6 +15,7 @@ static void refuse_growth(struct volume *vol, const char *why)
 		"the volume has grown, but %s: reopen it or restart the export to use the new size",
 		why);
 	vol->wanted_size = 0;
+	vol->is_outgrown = true;
 }
 
 /* The plan numbers nodes in its own way. NULL, or what is wrong. */
@@ -62,6 +63,7 @@ void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_r
 	if (numbers_reused && p->v.nshards > vol->cfg->nshards) {
 		volume_log_warn(vol, "the volume has grown by shards with reused IDs: reopen it or "
 				     "restart the export to use the new size");
+		vol->is_outgrown = true;
 		return;
 	}
 	shards = calloc(p->v.nshards, sizeof(*shards));

@@ -24,6 +24,8 @@ static struct co_standby_config make_config(const struct handover *h, bool write
 {
 	struct co_standby_config cfg = h->cfg;
 
+	cfg.is_patient = !cfg.wants_unused && !is_blocked(h);
+	cfg.wants_unused |= blk_has_path(h->blk, BLK_PATH_STANDBY) && XBD_RULE(N3_FOLLOWS);
 	cfg.may_ask |= (h->nepochs && !h->inherited) || writer_waits || h->summoned;
 	cfg.wrote_in = writer_waits && !h->summoned && h->nepochs ? h->epochs[0] : 0;
 	cfg.may_ask &= !h->only_resumes;
@@ -243,10 +245,11 @@ static bool yields_unused_volume(struct handover *h, const struct co *co)
 		return true;
 	if (blk_count_clients(h->blk, 1) && XBD_RULE(S10_UNUSED)) {
 		h->unused_at = 0;
+		h->had_path = blk_has_path(h->blk, BLK_PATH_ACTIVE);
 		return false;
 	}
-	if (!h->unused_at)
-		h->unused_at = blk_now(h->blk) + RECONNECT_NS;
+	if (!h->unused_at) /* a multipath client does not wait for its own reconnect */
+		h->unused_at = blk_now(h->blk) + (h->had_path ? 0 : RECONNECT_NS);
 	return blk_now(h->blk) >= h->unused_at && !h->cfg.wants_unused &&
 	       co_is_wanted_if_unused(co, blk_now(h->blk)) && !h->is_pinned(h->ctx);
 }
@@ -336,11 +339,19 @@ static enum handover_event step_leaver(struct handover *h, struct co *co, uint32
 	return fenced ? HANDOVER_LOST : HANDOVER_RELEASE;
 }
 
-enum handover_event handover_step(struct handover *h, struct co *co, uint32_t nshards)
+/* A standby path never asks for a handover. The active one has died for lack of a quorum. */
+static bool is_stranded(const struct handover *h, const struct co *co)
+{
+	return co_handover_state(co) == CO_HANDOVER_STRANDED ||
+	       (h->had_path && h->role == HANDOVER_SERVING && !blk_count_clients(h->blk, 1) &&
+		co_is_stranded_and_wanted(co, blk_now(h->blk)));
+}
+
+static enum handover_event step_role(struct handover *h, struct co *co, uint32_t nshards)
 {
 	enum handover_event event = HANDOVER_NOTHING;
 
-	if (co_handover_state(co) == CO_HANDOVER_STRANDED &&
+	if (is_stranded(h, co) &&
 	    (h->role == HANDOVER_STANDBY || h->role == HANDOVER_OPENING || !h->is_pinned(h->ctx))) {
 		h->blk->holds_when_fenced = h->role != HANDOVER_OPENING;
 		co_abandon(co);
@@ -353,6 +364,15 @@ enum handover_event handover_step(struct handover *h, struct co *co, uint32_t ns
 	if (h->role == HANDOVER_SERVING)
 		event = step_owner(h, co);
 	return h->role == HANDOVER_LEAVING ? step_leaver(h, co, nshards) : event;
+}
+
+enum handover_event handover_step(struct handover *h, struct co *co, uint32_t nshards)
+{
+	enum handover_event event = step_role(h, co, nshards);
+
+	if (!list_is_empty(&h->blk->paths))
+		blk_step_paths(h->blk, h->role == HANDOVER_SERVING && co_has_quorum(co));
+	return event;
 }
 
 void handover_free(struct handover *h)

@@ -76,6 +76,7 @@ struct handover {
 	uint32_t nepochs;	 /* 0 = it never did */
 	bool inherited;		 /* the epochs are those of an earlier process */
 	uint64_t unused_at;	 /* from then on the volume counts as unused; 0 = it has clients */
+	bool had_path;		 /* its last clients included an active path */
 	uint64_t away_until;	 /* it has vacated the volume, and takes it only for a client */
 	uint64_t writes_at;	 /* writes are held at least until then; 0 = they are not */
 	struct handover_rival rival;

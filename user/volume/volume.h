@@ -185,6 +185,7 @@ struct volume {
 	struct co_shard_config *grown_shards; /* of `config`, once it has grown */
 	uint64_t grown_size;		      /* that these shards make up */
 	uint64_t wanted_size;		      /* it grows to that; 0 = it does not */
+	bool is_outgrown;		      /* only a new opening gets the recorded size */
 	const struct volume_ops *ops;
 	void *ctx;
 	struct loop *loop;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The block layer: the interface between a volume and its front ends (NBD, vhost-user, ublk,
- * libxbd). It is sans-I/O and single-threaded.
+ * The block layer: the interface between a volume and its front ends (NBD, NVMe/TCP, vhost-user,
+ * ublk, libxbd). It is sans-I/O and single-threaded.
  *
  * A front end opens a channel for each client and submits requests of any length and alignment.
  * The block layer checks them, splits them into parts that the volume accepts, provides buffers
@@ -221,5 +221,7 @@ bool blk_issue_part(struct blk_part *part);
 struct blk_part *blk_take_part(struct blk_request *req, uint64_t offset);
 /* The reply to a request that arrived at begin_ns has been sent. */
 void blk_account(struct blk_channel *ch, enum blk_op op, uint64_t begin_ns);
+/* For a complete request of blk_start; blk_submit does it by itself. */
+void blk_count_request(struct blk_counters *n, const struct blk_request *req);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* What the block layer counts for a front end that uses blk_submit. X(name, text) */
+/* What the block layer counts for a front end. X(name, text) */
 #ifndef XBD_BLOCK_COUNTERS_H
 #define XBD_BLOCK_COUNTERS_H
 

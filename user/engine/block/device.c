@@ -19,6 +19,7 @@ int blk_init(struct blk *b, const struct blk_config *cfg)
 	*b = (struct blk){.cfg = *cfg, .retry_at = UINT64_MAX, .trim_at = UINT64_MAX};
 	list_init(&b->channels);
 	list_init(&b->ready);
+	list_init(&b->paths);
 	list_init(&b->limiter.delayed);
 	list_init(&b->run);
 	blk_turns_init(b);
@@ -231,6 +232,7 @@ static void run_timers(struct blk *b, uint64_t now_ns)
 		b->pool.refused = false;
 		LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
 			blk_channel_recheck(ch);
+		blk_expire_paths(b);
 	}
 	if (now_ns >= b->trim_at) {
 		b->trim_at = UINT64_MAX;

@@ -4,7 +4,7 @@
 #define XBD_BLOCK_DEVICE_H
 
 #include "base/rate_limits.h"
-#include "engine/block/block.h"
+#include "engine/block/path.h"
 
 /* Shared by the volumes of one event loop, and zeroed at first. See turns.c. */
 struct blk_group {
@@ -53,7 +53,7 @@ struct blk_turns {
 struct blk {
 	struct blk_config cfg;
 	struct blk_pool pool;
-	struct list channels, ready;
+	struct list channels, ready, paths;
 	struct blk_turns turns;
 	struct blk_limiter limiter;
 	struct list run;	    /* consecutive writes that are to be merged */
@@ -64,6 +64,7 @@ struct blk {
 	/* Set by the volume: a part that fails with -XBD_EFENCED is held, as are all later ones. */
 	bool holds_when_fenced;
 	uint64_t retry_at, trim_at;
+	uint64_t paths_fail_at; /* unless the quorum returns; 0 = it is there */
 };
 
 /* 0, -EINVAL (too little memory for the channels) or -ENOMEM. */
@@ -95,6 +96,11 @@ void blk_hold(struct blk *b);
 /* Only writes, trims and what follows them in their channel. blk_run is due by `check_at`. */
 void blk_hold_changes(struct blk *b, uint64_t check_at);
 void blk_resume(struct blk *b);
+
+/* After each step of the handover. serves: this host owns the volume, and has a quorum. */
+void blk_step_paths(struct blk *b, bool serves);
+/* One on which its client can send requests. */
+bool blk_has_path(const struct blk *b, enum blk_path_state state);
 
 struct blk_waiters {
 	bool any;	   /* a client waits for a held request */

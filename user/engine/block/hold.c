@@ -102,6 +102,7 @@ void blk_run_held(struct blk_channel *ch)
 void blk_hold(struct blk *b)
 {
 	b->holds = true;
+	blk_end_active_paths(b, "the volume moves to another host");
 	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
 		blk_doubt_channel(ch);
 	list_append_all(&b->run, &b->limiter.delayed);

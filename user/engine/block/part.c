@@ -47,7 +47,7 @@ void blk_account(struct blk_channel *ch, enum blk_op op, uint64_t begin_ns)
 		latency_count(&ch->stats->whole, latency_of[op], *ch->blk->cfg.now_ns - begin_ns);
 }
 
-static void count_request(struct blk_counters *n, const struct blk_request *req)
+void blk_count_request(struct blk_counters *n, const struct blk_request *req)
 {
 	uint64_t *const requests[] = {[BLK_READ] = &n->reads,
 				      [BLK_WRITE] = &n->writes,
@@ -69,7 +69,7 @@ void blk_complete(struct blk_request *req)
 	XBD_ASSERT(!req->outstanding && !list_is_linked(&req->link));
 	if (!req->streams && req->channel->stats) {
 		blk_account(req->channel, req->op, req->begin_ns);
-		count_request(&req->channel->stats->count, req);
+		blk_count_request(&req->channel->stats->count, req);
 	}
 	req->channel->ops->done(req);
 }

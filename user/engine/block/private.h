@@ -6,10 +6,12 @@
  *   merge     parts go to the volume; misaligned writes are merged
  *   limit     parts wait for the rate limits
  *   order     late writes, and writers on several machines
+ *   path_end  how a path dies
  *   hold      parts wait for a handover; fencing of old writers
  *   part      splitting, copying and completion
  *   extents   the EXTENTS request
  *   device    channels, their queues, and the loop iteration
+ *   path      the paths of multipath clients, above channels
  */
 #ifndef XBD_BLOCK_PRIVATE_H
 #define XBD_BLOCK_PRIVATE_H
@@ -66,6 +68,12 @@ uint64_t blk_limit_deadline(const struct blk *b);
 void blk_doubt_channel(struct blk_channel *ch);
 /* Unless ch->may_write, before each part runs. False: it has to be held. */
 bool blk_order_part(struct blk_part *part);
+
+/* path_end.c */
+#define FOR_BLK_PATHS(p, b) LIST_FOR_EACH (struct blk_path, p, &(b)->paths, link)
+void blk_path_set_expiry(struct blk_path *p, uint64_t expires_at);
+void blk_end_active_paths(struct blk *b, const char *cause);
+void blk_expire_paths(struct blk *b);
 
 /* hold.c */
 void blk_dispatch(struct blk_part *part);

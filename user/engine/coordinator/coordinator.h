@@ -380,6 +380,8 @@ int co_grow(struct co *co, uint64_t now_ns, uint64_t size, const struct co_shard
 void co_limit_moves(struct co *co, uint64_t now_ns, uint64_t bytes_per_s);
 /* True when every shard serves. */
 bool co_is_serving(const struct co *co);
+/* The same, and no shard is suspended. */
+bool co_has_quorum(const struct co *co);
 /*
  * True when the stores know more than the configuration: a member for which it has no node, so that
  * the volume is served with a copy less, or a larger size, so that it is not served at all.

@@ -22,6 +22,7 @@ struct co_standby_config {
 	bool only_watches;    /* a free volume is reported as CO_STANDBY_TAKING, but not opened */
 	bool follows_clients; /* gives and takes the volume as XBD_WANT_ABLE says */
 	bool wants_unused;    /* requests the volume as XBD_WANT_UNUSED says */
+	bool is_patient;      /* ... for weeks, so it polls an idle owner slowly all the same */
 	bool only_readers;    /* despite wrote_in, no client that waits has written itself */
 	bool is_summoned;     /* an administrator has requested the takeover */
 	const uint32_t *epochs; /* by shard: the last in which this host served; borrowed */
@@ -78,6 +79,8 @@ bool co_is_recalled(const struct co *co, uint64_t now_ns);
 bool co_may_be_recalled(const struct co *co, uint64_t now_ns);
 /* A standby without clients requests the volume, provided that nothing uses it here. */
 bool co_is_wanted_if_unused(const struct co *co, uint64_t now_ns);
+/* The same, and unlike this host it reaches all shards: co_abandon. */
+bool co_is_stranded_and_wanted(const struct co *co, uint64_t now_ns);
 /* A command needs the volume closed, with the same proviso. */
 bool co_is_asked_to_vacate(const struct co *co, uint64_t now_ns);
 /* How long this host keeps the volume when it gets it back after this handover. */

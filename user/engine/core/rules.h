@@ -126,6 +126,9 @@
 	X(S19_FLATTEN, "flattening waits while a borrowed volume may go back to a writer")         \
 	X(H1_WRITERS, "a client that wrote before another host did gets only errors")              \
 	X(H2_PRESENT, "a held request resumes only while its client waits for it")                 \
+	X(N1_ONCE, "a path is active only while its host serves, and at most once")                \
+	X(N2_DRAINED, "a path becomes active after the client's previous one has no request left") \
+	X(N3_FOLLOWS, "the volume follows a client that has lost its path to the owner")           \
 	X(R1_LONGER,                                                                               \
 	  "a shard that the stores know to be longer than the catalogue says is not opened")       \
 	X(R2_MEMBERS, "a member for which the catalogue has no node is noticed")                   \

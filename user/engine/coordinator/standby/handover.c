@@ -131,6 +131,11 @@ bool co_is_wanted_if_unused(const struct co *co, uint64_t now_ns)
 	return now_ns < co->asked.unused_until && now_ns >= held_until(co) && co_is_serving(co);
 }
 
+bool co_is_stranded_and_wanted(const struct co *co, uint64_t now_ns)
+{
+	return now_ns < co->asked.unused_until && !co->fenced && is_stranded(co);
+}
+
 bool co_is_asked_to_vacate(const struct co *co, uint64_t now_ns)
 {
 	return now_ns < co->asked.vacate_until;

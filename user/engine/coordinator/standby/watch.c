@@ -159,10 +159,11 @@ static bool sees_rest(const struct co *co, const struct co_sighting *s)
 static uint64_t choose_pause(const struct co *co)
 {
 	const struct co_standby *w = &co->standby;
+	bool may_slow_down = !w->cfg.wants_unused || w->cfg.is_patient;
 
 	if (!w->wanted_at)
-		return !w->cfg.wants_unused && most_stores(co, sees_rest) ? co->rest_every_ns / 5
-									  : co->lease_ns / 3;
+		return may_slow_down && most_stores(co, sees_rest) ? co->rest_every_ns / 5
+								   : co->lease_ns / 3;
 	return co->now - w->wanted_at < 2 * grace_ns(co) ? min_u64(HURRY_NS, co->lease_ns / 3)
 							 : co->lease_ns / 12;
 }

@@ -184,6 +184,14 @@ bool co_is_serving(const struct co *co)
 	return true;
 }
 
+bool co_has_quorum(const struct co *co)
+{
+	for (uint32_t i = 0; i < co->cfg.nshards; i++)
+		if (co->shards[i].phase != CO_SERVING || co->shards[i].leases.suspended)
+			return false;
+	return true;
+}
+
 uint8_t co_slots_comparable(const struct co_shard *sh)
 {
 	uint8_t mask = co_slots_usable(sh);

@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "base/json_items.h"
 #include "control/meta/addresses.h"
+#include "control/meta/clients.h"
 #include "control/meta/etcd_private.h"
 #include "control/meta/etcd_record.h"
 #include "control/meta/events.h"
@@ -87,6 +88,19 @@ static void read_lists(struct meta *m)
 	free(intents.at);
 }
 
+static void read_clients(struct meta *m)
+{
+	struct meta_clients all = {0};
+
+	if (!meta_clients_get(m, &all)) {
+		FOR_ITEMS (entry, json_object_get(all.record, "clients"))
+			XBD_ASSERT(meta_client_read(entry, &(struct meta_client){0}));
+		FOR_ITEMS (grant, json_object_get(all.record, "grants"))
+			(void)meta_grant_find_client(grant, "web1");
+	}
+	meta_clients_free(&all);
+}
+
 static void read_records(struct meta *m)
 {
 	static struct meta_sites sites;
@@ -98,6 +112,7 @@ static void read_records(struct meta *m)
 	uint64_t version;
 
 	read_lists(m);
+	read_clients(m);
 	(void)meta_cluster_get(m, &(struct meta_cluster){0});
 	(void)meta_forward_get(m, &(struct meta_forward){0});
 	(void)meta_revision_get(m, &(struct meta_revision){0});

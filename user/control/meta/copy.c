@@ -16,6 +16,7 @@
 
 #include "base/error.h"
 #include "base/guard.h"
+#include "control/meta/clients.h"
 #include "control/meta/codec.h"
 #include "control/meta/networks.h"
 #include "control/meta/private.h"
@@ -106,7 +107,8 @@ static int transfer_all(struct transfer *t)
 	 ?: transfer_listed(t, t->to, "volume") ?: transfer_listed(t, t->to, "node")
 	 ?: transfer_record(t->from, META_KEY_NETWORKS, t);
 
-	return err ?: transfer_record(t->from, META_KEY_SITES, t);
+	err = err ?: transfer_record(t->from, META_KEY_SITES, t);
+	return err ?: transfer_record(t->from, META_KEY_CLIENTS, t);
 }
 
 /*

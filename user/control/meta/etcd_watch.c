@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json_items.h"
+#include "control/meta/clients.h"
 #include "control/meta/etcd_record.h"
 #include "control/meta/follow.h"
 #include "sys/io/clock.h"
@@ -90,7 +91,8 @@ static json_t *pack_focus(const struct etcd *e)
 	json_t *common = pack_span(e, META_KEY_MOVED, "node", "0");
 
 	if (!json_object_size(e->focus))
-		return json_pack("[o, o]", common, pack_range(e, "volume"));
+		return json_pack("[o, o, o]", common, pack_range(e, "volume"),
+				 pack_span(e, META_KEY_CLIENTS, META_KEY_CLIENTS, " "));
 	return json_pack("[o, o, o]", common, pack_names(e, "volume"), pack_names(e, "relay"));
 }
 

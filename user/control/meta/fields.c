@@ -71,6 +71,17 @@ static const struct meta_schema sites = {
 	.fields = FIELDS("name", "hosts", "identity", "port", "limit"),
 };
 const struct meta_schema meta_sites_schema = {.fields = FIELDS(NULL), .nested = {&sites}};
+static const struct meta_schema clients = {
+	.key = "clients",
+	.fields =
+		FIELDS("name", "nqn", "secret", "addresses", "tls", "nbd", "since", "unconfirmed"),
+};
+static const struct meta_schema grants = {
+	.key = "grants",
+	.fields = FIELDS("volume", "shared", "clients"),
+};
+const struct meta_schema meta_clients_schema = {.fields = FIELDS("serial"),
+						.nested = {&clients, &grants}};
 const struct meta_schema meta_cluster_schema = {.fields = FIELDS("format", "uuid", "next_shard")};
 const struct meta_schema meta_intent_schema = {.fields =
 						       FIELDS("name", "target", "number", "text")};

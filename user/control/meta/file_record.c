@@ -12,6 +12,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -25,6 +26,7 @@
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
+#include "control/meta/clients.h"
 #include "control/meta/file.h"
 
 #define HEADER_FORMAT "xbd-meta 1 version=%llu crc32c=%08x len=%zu\n"
@@ -138,18 +140,31 @@ int file_get(void *ctx, const char *key, char **text, uint64_t *version, char *w
 	return 0;
 }
 
+/* Whatever the umask: the daemons read what root writes. */
+static void set_access(int fd, bool has_secrets)
+{
+	struct group entry, *daemons = NULL;
+	char texts[4096];
+
+	if (has_secrets && !geteuid() &&
+	    !getgrnam_r("xbd", &entry, texts, sizeof(texts), &daemons) && daemons &&
+	    fchown(fd, (uid_t)-1, daemons->gr_gid))
+		return;
+	(void)fchmod(fd, has_secrets ? 0640 : 0644);
+}
+
 static int write_record(int dir, const char *name, const char *text, uint64_t version,
-			bool *visible)
+			bool has_secrets, bool *visible)
 {
 	char head[HEADER_MAX];
 	size_t len = strlen(text);
 	int n = format_header(head, version, record_checksum(version, text, len), len);
 	struct new_file f;
-	int err = file_begin(&f, dir, name, ".new", 0644);
+	int err = file_begin(&f, dir, name, ".new", 0600);
 
 	if (err)
 		return err;
-	(void)fchmod(f.fd, 0644); /* whatever the umask: the service reads what root writes */
+	set_access(f.fd, has_secrets);
 	fprintf(f.out, "%.*s%s", n, head, text);
 	err = file_commit(&f, 0);
 	*visible = f.visible;
@@ -177,7 +192,7 @@ int file_store(struct file_meta *fm, const char *key, const char *text, uint64_t
 	fd = open_subdir(fm, dir);
 	if (fd < 0)
 		return fd;
-	err = text ? write_record(fd, name, text, version, visible)
+	err = text ? write_record(fd, name, text, version, !strcmp(key, META_KEY_CLIENTS), visible)
 		   : file_remove(fd, name, visible);
 	close(fd);
 	return err;

@@ -15,7 +15,8 @@
 
 /*
  * From now on, news may be only of the nodes and of the volumes that are keys of this object, which
- * gets a new reference. An empty one stands for all volumes, without relayed requests.
+ * gets a new reference. An empty one stands for all volumes and the clients, without relayed
+ * requests.
  */
 void meta_focus(struct meta *m, json_t *volumes);
 

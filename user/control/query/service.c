@@ -37,12 +37,17 @@ bool service_open(struct cluster *cl, const char *volume)
 	return ask_flag(cl, "open", volume, "offered");
 }
 
+bool service_publishes(struct cluster *cl, const char *volume)
+{
+	return ask_flag(cl, "find", volume, "published");
+}
+
 int service_demand(struct cluster *cl, const struct service_demand *d)
 {
-	json_auto_t *reply =
-		ask_service(cl, "open", d->volume,
-			    json_pack("{s:I, s:b}", "first_ms", (json_int_t)d->since_ms,
-				      "takes_over", d->takes_over));
+	json_auto_t *reply = ask_service(
+		cl, "open", d->volume,
+		json_pack("{s:I, s:b, s:b}", "first_ms", (json_int_t)d->since_ms, "takes_over",
+			  d->takes_over, "is_for_client", d->is_for_client));
 	int err = -(int)daemon_number(reply, "errno");
 
 	return err < 0 ? cluster_fail(cl, err, "%s", get_text(reply, "refusal"))

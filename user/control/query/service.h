@@ -26,10 +26,13 @@ struct service_demand {
 	int64_t since_ms; /* on the monotonic clock: earlier failures do not count */
 	bool takes_over;  /* unless it has clients here, it is opened even if that fences its owner
 			   */
+	bool is_for_client; /* of this host */
 };
 
 /* As service_open, for a caller that polls: 1, 0, or the error of the opening, with cl->why. */
 int service_demand(struct cluster *cl, const struct service_demand *d);
+/* Does its portal listen for the clients of this volume? */
+bool service_publishes(struct cluster *cl, const char *volume);
 /* It may still be reading the volume's record, and have no control socket for it. */
 bool service_has_open(struct cluster *cl, const char *volume);
 bool service_runs(const char *run_dir);

@@ -6,6 +6,9 @@
 fuzz_targets = {
     'nbd': [files('fuzz_nbd.c', '../unit/engine/block/memory.c', '../../user/sys/io/pages.c'),
         nbd_proto_sources + block_src, [nbd_proto]],
+    'nvme': [files('fuzz_nvme.c', '../unit/serve/frontend/nvme/host.c', '../unit/engine/block/memory.c',
+        '../../user/sys/io/pages.c'), nvme_proto_sources + block_src, [nvme_proto]],
+    'portal': [files('fuzz_portal.c'), nvme_proto_sources + service_visit_sources, [service]],
     'vhost': [files('fuzz_vhost.c', '../unit/serve/frontend/vhost/guest.c', '../unit/engine/block/memory.c', '../../user/sys/io/pages.c'),
         vhost_device_sources + block_src, [vhost_device]],
     'store': [files('fuzz_store.c', '../unit/engine/store/audit.c', '../unit/engine/store/fakedisk.c',
@@ -28,8 +31,8 @@ text_targets = {
         'sys/config': ['addresses', 'config', 'effect', 'lists', 'load', 'nets', 'queues', 'text', 'typed', 'uuid'],
         'sys/keys': ['file', 'wrapping_key']}],
     'metadata': [[meta], {
-        'control/meta': ['addresses', 'codec', 'etcd_message', 'events', 'fields', 'file_record', 'intent', 'intent_codec',
-            'meta', 'networks', 'origin', 'relay', 'revision', 'schedules', 'sites', 'snapshot', 'volume_record'],
+        'control/meta': ['addresses', 'clients', 'codec', 'etcd_message', 'events', 'fields', 'file_record', 'intent',
+            'intent_codec', 'meta', 'networks', 'origin', 'relay', 'revision', 'schedules', 'sites', 'snapshot', 'volume_record'],
         'sys/config': ['addresses', 'json_input', 'text']}],
     'reports': [[members, notify], {
         'control/query': ['host_reports', 'hosts'],

@@ -22,12 +22,12 @@ static bool has_word(const char *const *list, const char *word, size_t len)
 /* By exclusion, so that a new verb is recorded unless somebody decides otherwise. */
 static bool changes_cluster(const struct cmd_line *line)
 {
-	static const char *const nouns[] = {"cluster", "config", "key",	      "manager",  "meta",
-					    "mirror",  "node",	 "rebalance", "snapshot", "receive",
-					    "service", "site",	 "volume",    NULL};
-	static const char *const others[] = {"agent", "backup", "check",  "copy",   "info", "init",
-					     "list",  "load",	"new",	  "offset", "run",  "serve",
-					     "show",  "status", "verify", NULL};
+	static const char *const nouns[] = {"client",  "cluster", "config", "key",	 "manager",
+					    "meta",    "mirror",  "node",   "rebalance", "snapshot",
+					    "receive", "service", "site",   "volume",	 NULL};
+	static const char *const others[] = {"agent", "backup", "check",  "copy",   "info",  "init",
+					     "list",  "load",	"new",	  "offset", "probe", "run",
+					     "serve", "show",	"status", "verify", NULL};
 	const char *words = line->cmd->words, *verb = strchr(words, ' ');
 
 	if (line->cmd->id == CMD_manager)

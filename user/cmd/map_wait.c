@@ -119,7 +119,7 @@ int map_open_in_service(struct cli *c, bool is_shared)
 	const char *volume = c->line.arg[0];
 	struct deadline d = {OPEN_MS, FIRST_POLL_MS};
 	const struct service_demand demand = {volume, clock_now_ms(),
-					      cmd_opt(&c->line, "take-over")};
+					      cmd_opt(&c->line, "take-over"), true};
 	struct waiting_list exports;
 
 	do {

@@ -21,6 +21,7 @@ foreach name : [
     'mirror-add', 'mirror-list', 'mirror-sync', 'mirror-demote', 'mirror-promote', 'mirror-resync', 'mirror-remove',
     'mirror-leave', 'mirror-serve', 'site-add', 'site-list', 'site-remove',
     'service-run', 'service-enable', 'worker-add', 'worker-remove', 'worker-list',
+    'volume-publish', 'volume-unpublish', 'volume-probe', 'client-list', 'client-rekey', 'client-remove',
     'events', 'notify-test', 'notify-send',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
     'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
@@ -31,8 +32,8 @@ foreach name : [
         endif
     endforeach
 endforeach
-texts = custom_target('texts', output: 'texts.c', input: man_texts, command: [files('man/embed.py'), '@INPUT@'],
-    capture: true)
+texts = custom_target('texts', output: 'texts.c', input: [man_texts, 'client/nbd.sh', 'client/nvme.sh'],
+    command: [files('man/embed.py'), '@INPUT@'], capture: true)
 
 # What the tables of commands and settings say, without what the commands do.
 lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', 'parse.c', 'ignored.c', 'table.c', texts,
@@ -47,6 +48,8 @@ commands_src = files(
     'bench_show.c',
     'chart_file.c',
     'cli.c',
+    'client.c',
+    'client_script.c',
     'cluster.c',
     'cluster_host.c',
     'cluster_join.c',

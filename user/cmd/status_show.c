@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Human-readable output of "xbd status". */
 #include "base/json_text.h"
+#include "cmd/client.h"
 #include "cmd/status.h"
 #include "cmd/volume.h"
 
@@ -252,6 +253,7 @@ void status_print_tables(const struct survey *s)
 	print_labels(s);
 	out_print_apart(nodes);
 	out_print_apart(mirrors_table(&s->mirrors));
+	out_print_apart(clients_table(s->clients));
 	print_hosts(&s->hosts);
 	print_members(&s->etcd);
 }

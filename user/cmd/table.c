@@ -100,6 +100,7 @@ const struct cmd_former cmd_formers[CMD_ID_END] = {
 };
 
 const struct cmd_group cmd_groups[] = {
+	{"client", "manage the machines outside an xbd cluster that use its volumes"},
 	{"cluster", "set up an xbd cluster, and add, replace and remove its hosts"},
 	{"config", "show, validate and share the xbd configuration"},
 	{"host", "configure and test the NICs, ports and CPUs of a storage server"},
@@ -124,7 +125,7 @@ const struct cmd_topic cmd_topics[] = {
 	 {"status", "df", "volume list", "volume create", "volume resize", "map", "unmap",
 	  "snapshot create", "snapshot list", "help"}},
 	{"Cluster setup", {"cluster", "config"}},
-	{"Volumes", {"volume", "service", "export", "worker"}},
+	{"Volumes", {"volume", "client", "service", "export", "worker"}},
 	{"Snapshots and backup", {"snapshot", "send", "receive", "stream", "mirror", "site"}},
 	{"Disks and healing",
 	 {"node", "rebalance", "manager status", "manager pause", "manager resume"}},

@@ -162,8 +162,21 @@ struct cmd_arg {
 	  OPTIONAL("HOST,...", NONE))                                                              \
 	X(volume_handover, "volume handover", JSON, NULL,                                          \
 	  "switch a volume over to the standby on this host", ARG("NAME", VOLUME))                 \
+	X(volume_publish, "volume publish", JSON, opts_volume_publish,                             \
+	  "serve a volume to another machine, by NVMe/TCP or NBD", ARG("NAME", VOLUME),            \
+	  ARG("CLIENT", NONE))                                                                     \
+	X(volume_unpublish, "volume unpublish", JSON, opts_client_revoke,                          \
+	  "take a volume from such a client", ARG("NAME", VOLUME), ARG("CLIENT", NONE))            \
+	X(volume_probe, "volume probe", JSON, NULL,                                                \
+	  "check that this host can serve a volume to remote clients", ARG("NAME", VOLUME))        \
 	X(volume_delete, "volume delete", JSON, opts_volume_delete,                                \
 	  "delete a volume and its data", ARG("NAME", VOLUME))                                     \
+	X(client_list, "client list", JSON, NULL,                                                  \
+	  "list the clients of published volumes, and their paths")                                \
+	X(client_rekey, "client rekey", JSON, opts_client_rekey,                                   \
+	  "give a client a new secret, or change its access", ARG("NAME", NONE))                   \
+	X(client_remove, "client remove", JSON, opts_client_revoke,                                \
+	  "take all volumes from a client, and delete its secret", ARG("NAME", NONE))              \
 	X(snapshot_create, "snapshot create", JSON, opts_snapshot_change,                          \
 	  "take a snapshot of one volume, or of several at once", ARG("VOLUME@NAME...", VOLUME))   \
 	X(snapshot_list, "snapshot list", JSON, opts_snapshot_list,                                \

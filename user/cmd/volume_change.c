@@ -42,7 +42,7 @@ int cmd_volume_resize(struct cli *c)
 			  r.served && r.served < r.size
 				  ? "the export on this host still serves the "
 				    "old size: see its log, or restart it"
-				  : "clients see the new size when they connect");
+				  : "NBD clients see the new size when they connect");
 	return cli_pack(c, "{s:s, s:I, s:I, s:I}", "name", name, "size", (json_int_t)r.size,
 			"old_size", (json_int_t)old, "shards", (json_int_t)r.nshards);
 }

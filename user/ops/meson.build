@@ -9,6 +9,7 @@ ops_src = files(
     'unit.c',
 )
 subdir('volume')
+subdir('clients')
 subdir('snapshot')
 subdir('move')
 subdir('node')

@@ -82,7 +82,7 @@ static void test_bad(void **state)
 	refused("stauts", "did you mean \"status\"");
 	refused("volume",
 		"create, list, info, resize, set, clone, flatten, discard-lost, rekey, prune-keys, "
-		"rename, move, standby, handover, delete");
+		"rename, move, standby, handover, publish, unpublish, probe, delete");
 	refused("volume crate v --size 1G", "did you mean \"volume create\"");
 	refused("volume frobnicate", "create, list");
 	refused("volume create --size 1G", "NAME is missing");

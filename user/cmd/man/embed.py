@@ -5,7 +5,8 @@
 Usage: embed.py FILE... >texts.c
 
 commands/NAME.txt explains the command cmd_NAME: paragraphs, and examples, which are indented by four
-spaces. PAGE.in is a manual page in mdoc; user/cmd/man.c fills in its lines that begin with @.
+spaces. PAGE.in is a manual page in mdoc; user/cmd/man.c fills in its lines that begin with @. NAME.sh becomes
+script_NAME.
 """
 import os
 import re
@@ -27,16 +28,18 @@ def command_row(name: str, text: str) -> str:
 
 
 def main() -> None:
-    commands, pages = "", ""
+    commands, pages, scripts = "", "", ""
     for path in sys.argv[1:]:
         name, kind = os.path.splitext(os.path.basename(path))
         with open(path, encoding="utf-8") as f:
             text = f.read()
         if kind == ".txt":
             commands += command_row(name, text)
+        elif kind == ".sh":
+            scripts += f"const char script_{name}[] =\n\t\t{c_string(text)};\n\n"
         else:
             pages += f'\t{{"{name}",\n\t\t{c_string(text)}}},\n'
-    print('#include "cmd/doc.h"\n\n'
+    print(f'#include "cmd/doc.h"\n\n{scripts}'
           f"const struct cmd_text cmd_texts[CMD_ID_END] = {{\n{commands}}};\n\n"
           f"const struct page_text page_texts[] = {{\n{pages}\t{{NULL, NULL}}}};")
 

@@ -23,6 +23,7 @@
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
 #include "control/meta/addresses.h"
+#include "control/meta/clients.h"
 #include "control/meta/networks.h"
 #include "control/meta/private.h"
 #include "control/meta/revision.h"
@@ -209,8 +210,9 @@ bool meta_snapshot_equal(const struct meta *a, const struct meta *b)
 
 static int take_cluster(struct meta *m, json_t *records)
 {
-	static const char *const rest[] = {"node/", META_KEY_NETWORKS, META_KEY_SITES,
-					   "again", "cluster",	       NULL};
+	static const char *const rest[] = {
+		"node/", META_KEY_NETWORKS, META_KEY_SITES, META_KEY_CLIENTS, "again", "cluster",
+		NULL};
 	int err = take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records);
 
 	return err ?: take_list(m, rest, records);
@@ -405,8 +407,8 @@ int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, cons
 	return save_copy(snapshot, conf, volume, why, why_size);
 }
 
-int meta_last_copy_save_all(const struct meta *common, json_t *texts, const struct xbd_conf *conf,
-			    char *why, size_t why_size)
+int meta_last_copy_save_all(const struct meta *common, json_t *texts, const char *clients,
+			    const struct xbd_conf *conf, char *why, size_t why_size)
 {
 	json_auto_t *records = json_copy(common->ctx);
 	const struct meta all = {.ops = &snapshot_ops, .ctx = records};
@@ -415,6 +417,8 @@ int meta_last_copy_save_all(const struct meta *common, json_t *texts, const stru
 	json_t *text;
 
 	XBD_ASSERT(meta_is_snapshot(common));
+	if (clients && add_record(records, META_KEY_CLIENTS, clients, 0))
+		return text_why(why, why_size, -ENOMEM, "out of memory");
 	json_object_foreach(texts, name, text)
 	{
 		snprintf(key, sizeof(key), "volume/%s", name);

@@ -32,9 +32,10 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
  * not kept, unless it is of all volumes: then the name is only a label. */
 int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
 			char *why, size_t why_size);
-/* The export service's copy of all volumes, which stands in for older ones. texts: by name. */
-int meta_last_copy_save_all(const struct meta *common, json_t *texts, const struct xbd_conf *conf,
-			    char *why, size_t why_size);
+/* The export service's copy of all volumes, which stands in for older ones. texts: by name.
+ * clients: the text of that record, or NULL. */
+int meta_last_copy_save_all(const struct meta *common, json_t *texts, const char *clients,
+			    const struct xbd_conf *conf, char *why, size_t why_size);
 /* volume: NULL = that copy. */
 int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume);
 /* The same, but never from the copy of all volumes, which takes long to parse. */

@@ -109,6 +109,29 @@ static void print_labels(FILE *f, const json_t *volumes)
 	}
 }
 
+static void print_clients(FILE *f, const json_t *clients)
+{
+	static const struct gauge counts[] = {
+		{"client_portals", "portals", "hosts that offer the client a path to the volume"},
+		{"client_active_paths", "active", "hosts with the client's active NVMe path"},
+		{"client_standby_paths", "standby", "hosts with another NVMe path of the client"},
+		{"client_nbd_hosts", "nbd", "hosts to which the client is connected by NBD"},
+		{NULL}};
+	struct labels l;
+	struct family m;
+
+	for (const struct gauge *g = counts; g->name; g++) {
+		family_begin(&m, f, "gauge", g->name, g->help);
+		FOR_ITEMS (client, clients)
+			FOR_ITEMS (v, json_object_get(client, "volumes")) {
+				labels_add(&l, NULL, "client", get_text(client, "name"));
+				labels_add(&l, &l, "volume", get_text(v, "name"));
+				family_sample(&m, "", &l,
+					      (double)json_array_size(json_object_get(v, g->key)));
+			}
+	}
+}
+
 void metrics_print_cluster(FILE *f, const json_t *status)
 {
 	static const struct gauge etcd[] = {
@@ -140,4 +163,5 @@ void metrics_print_cluster(FILE *f, const json_t *status)
 	print_list(f, members, json_object_get(server, "members"), label_member);
 	print_gauges(f, manager, json_object_get(status, "manager"));
 	print_list(f, mirrors, json_object_get(status, "mirrors"), label_mirror);
+	print_clients(f, json_object_get(status, "remote_clients"));
 }

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: BSD-2-Clause
 page_files = custom_target('page_files', output: 'page_files.c', capture: true,
-    input: files('page/index.html', 'page/icon.svg', 'page/page.css', 'page/chart.js', 'page/dom.js',
-        'page/events.js', 'page/format.js', 'page/health.js', 'page/main.js', 'page/mirrors.js', 'page/rates.js', 'page/servers.js', 'page/source.js',
-        'page/volumes.js'),
+    input: files('page/index.html', 'page/icon.svg', 'page/page.css', 'page/chart.js', 'page/clients.js',
+        'page/dom.js', 'page/events.js', 'page/format.js', 'page/health.js', 'page/main.js', 'page/mirrors.js',
+        'page/rates.js', 'page/servers.js', 'page/source.js', 'page/volumes.js'),
     command: [files('page/embed_page.py'), '@INPUT@'])
 
 metrics_deps = [observe, peers, dep_jansson]

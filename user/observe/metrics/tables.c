@@ -30,6 +30,7 @@ const struct counter_row counter_fold[] = {XBD_ACKAGG_RESULTS(X){NULL}};
 const struct counter_section counter_sections[] = {
 	{"co", "coordinator", "coordinator", co_rows},
 	{"nbd", "nbd", "NBD", nbd_rows},
+	{"nvme", "nvme", "NVMe/TCP", blk_rows},
 	{"vhost", "vhost", "vhost-user", blk_rows},
 	{"ublk", "ublk", "ublk", blk_rows},
 	{"replica", "replica", "replica", replica_rows},

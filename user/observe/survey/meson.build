@@ -4,6 +4,7 @@ observe_src = files(
     'survey_bases.c',
     'survey_books.c',
     'survey_causes.c',
+    'survey_clients.c',
     'survey_damage.c',
     'survey_etcd.c',
     'survey_failure.c',

@@ -415,6 +415,7 @@ void survey_cluster(struct survey *s)
 	for (size_t i = first; i < s->findings.n; i++)
 		s->findings.at[i].is_cluster_wide = strcmp(s->findings.at[i].kind, "host");
 	if (!err) {
+		survey_clients(s, &w);
 		survey_roster(s, &w, &b);
 		diagnose_exited_exports(&s->findings, &s->volumes);
 		survey_blame_hosts(s, &w);
@@ -442,6 +443,7 @@ void survey_free(struct survey *s)
 	findings_free(&s->notes);
 	nodes_free(&s->nodes);
 	mirror_views_free(&s->mirrors);
+	json_decref(s->clients);
 	host_views_free(&s->hosts);
 	cluster_hosts_free(&s->roster);
 	free(s->volumes.at);

@@ -4,6 +4,7 @@
 #include "base/guard.h"
 #include "base/sector.h"
 #include "control/query/ancestry.h"
+#include "control/query/clients.h"
 #include "control/query/daemons.h"
 #include "control/query/mirrors.h"
 #include "control/query/receiving.h"
@@ -68,6 +69,8 @@ int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 		return res;
 	pending_settle(cl, name);
 	res = op_begin(&op, cl, name, OP_STEP | OP_EDIT | OP_NODES);
+	if (!res && !(flags & DELETE_FORCE))
+		res = clients_check_unpublished(cl, &op.v);
 	res = res ?: delete_locked(&op, flags, &is_hidden);
 	if (res)
 		return op_end(&op, res);
@@ -251,7 +254,8 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 	struct op op;
 	int err = begin_edit(&op, cl, name, OP_NODES);
 
-	err = err ?: mirror_check_primary(cl, &op.v);
+	/* A client that is only cut off would reconnect, with the newer data in its caches. */
+	err = err ?: mirror_check_primary(cl, &op.v) ?: clients_check_unpublished(cl, &op.v);
 	if (!err)
 		err = GUARD(ROLLBACK_READABLE,
 			    restorable_check(&op, snapshot, "choose another snapshot"));
@@ -368,5 +372,7 @@ int volume_set_standbys(struct cluster *cl, const char *name, const struct meta_
 	struct op op;
 	int err = op_begin(&op, cl, name, 0);
 
+	if (!err && !hosts->n && op.v.standbys.n) /* they are the paths of its clients */
+		err = clients_check_unpublished(cl, &op.v);
 	return op_end(&op, err ?: commit_edit_volume(&base, name, replace_standbys, &change));
 }

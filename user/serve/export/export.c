@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/minmax.h"
+#include "control/meta/clients.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
 #include "serve/frontend/nbd/server.h"
@@ -18,7 +19,7 @@
 #define UNFINISHED "stopped with requests unfinished"
 
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
-	&nbd_frontend, &vhost_frontend, &ublk_frontend};
+	&nbd_frontend, &vhost_frontend, &ublk_frontend, &nvme_frontend};
 
 /* -EINPROGRESS: call it again. */
 static int create_frontends(struct export *x)
@@ -54,7 +55,8 @@ static int listen_for_clients(struct export *x)
 	int err = 0;
 
 	FOR_FRONTENDS (f, x)
-		err = err ? err : f->ops->listen(f->state);
+		if (!err && f->ops->listen)
+			err = f->ops->listen(f->state);
 	return err;
 }
 
@@ -63,9 +65,9 @@ static void accept_clients(struct export *x)
 	char uri[EXPORT_URI_MAX];
 
 	x->accepts = true;
-	FOR_FRONTENDS (f, x) {
-		f->ops->accept(f->state, uri, sizeof(uri));
-	}
+	FOR_FRONTENDS (f, x)
+		if (f->ops->accept)
+			f->ops->accept(f->state, uri, sizeof(uri));
 	if (x->args->parcels)
 		export_adopt_parcels(x);
 	else if (x->worker->cfg.is_for_many)
@@ -238,6 +240,8 @@ static int open_parts(struct export *x)
 	cfg.channels_max = cfg.conf->export.connections_max + VHOST_CLIENTS_MAX + 1; /* and ublk */
 	if (*cfg.conf->export.tcp)
 		cfg.channels_max += NBD_UNIX_RESERVE;
+	if (x->args->parcels)
+		cfg.channels_max += META_GRANT_CLIENTS_MAX;
 	err = volume_open(&x->vol, &x->worker->daemon.loop, &cfg, &volume_callbacks, x);
 	if (err)
 		log_warn("%s", x->vol.why);

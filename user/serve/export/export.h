@@ -7,7 +7,7 @@
  *   export     a volume opens, serves and closes, in steps that never block
  *   on_demand  a worker of the export service; parking: connections pass to the next worker
  *   frontend   the interface of a front end
- *   nbd, vhost, ublk   the front ends; client_access: which clients they accept
+ *   nbd, nvme, vhost, ublk   the front ends; client_access: which clients they accept
  *   mapped     the block device that `xbd map` created
  */
 #ifndef XBD_EXPORT_H
@@ -23,6 +23,7 @@ struct export_args {
 	bool awaits_promotion;	     /* the worker starts it again after a demotion */
 	bool awaits_device;	     /* once it has the volume, it keeps it until that is mapped */
 	struct list *parcels; /* connections to adopt, and those that it parks; NULL = it listens */
+	json_t *const *grants; /* ... and the current ones of those: see admission.h */
 	void *ctx;
 	/* Once, when nothing else can keep it from starting. 0, or a logged error. May be NULL. */
 	int (*before_opening)(void *ctx);

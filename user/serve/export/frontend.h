@@ -35,9 +35,9 @@ struct frontend_ops {
 	/* Checks the settings. -EINPROGRESS: call it again in the next run. A no-op after success.
 	 */
 	int (*create)(void *state, const struct frontend_args *args);
-	/* May be called again. With `may_retry`, -EADDRINUSE is not logged. */
+	/* May be called again. With `may_retry`, -EADDRINUSE is not logged. May be NULL. */
 	int (*listen)(void *state);
-	/* Starts to accept clients, and may write the URI that they connect to. */
+	/* Starts to accept clients, and may write the URI that they connect to. May be NULL. */
 	void (*accept)(void *state, char *uri, size_t size);
 	/* This host has got the volume, and held requests are about to resume. May be NULL. */
 	void (*acquired)(void *state);
@@ -56,6 +56,11 @@ struct frontend_ops {
 	void (*park)(void *state, struct parcel *p, json_t *entries);
 	void (*adopt)(void *state, struct parcel *p, const json_t *entry, bool is_known);
 	const char *protocol; /* of its entries */
+	/*
+	 * Ends the portal's connections that `grants` lacks, and lists the others: see admission.h.
+	 * False: a request of an ended one is still in flight. May be NULL.
+	 */
+	bool (*apply_grants)(void *state, const json_t *grants, json_t *paths);
 	/* After `disconnect`, unless `accept` was never called. */
 	void (*destroy)(void *state);
 	unsigned (*count_clients)(const void *state);
@@ -63,14 +68,14 @@ struct frontend_ops {
 	const struct blk_stats *(*get_stats)(const void *state);
 	/* False: add_status would report what may be outdated; ask again soon. May be NULL. */
 	bool (*is_status_ready)(void *state);
-	void (*add_status)(void *state, json_t *reply);
+	void (*add_status)(void *state, json_t *reply); /* may be NULL */
 	void (*add_stats)(void *state, json_t *reply);
 	bool (*is_stalled)(void *state); /* its device serves no I/O; may be NULL */
 	/* The reply to a command on the control socket; NULL = not its action. May be NULL. */
 	json_t *(*control)(void *state, const char *action, const json_t *req);
 };
 
-extern const struct frontend_ops nbd_frontend, ublk_frontend, vhost_frontend;
+extern const struct frontend_ops nbd_frontend, nvme_frontend, ublk_frontend, vhost_frontend;
 
 static inline int frontend_listen_failed(const struct frontend_args *args, int err,
 					 const char *what, const char *why)

@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "control/meta/holder.h"
 #include "control/meta/snapshot.h"
+#include "control/query/clients.h"
 #include "control/query/look_up.h"
 #include "control/query/service.h"
 #include "serve/device/device.h"
@@ -105,6 +106,8 @@ static void look_up_for_export(struct look_up *l)
 		    !(l->stands_by || (l->declares_lost && l->err == -ENOTCONN)))
 			break;
 	}
+	if (!l->err && !l->plan.snapshot && (l->err = clients_check_local(&l->cl, &l->plan.v)))
+		l->is_worth_waiting = l->waits;
 	l->is_in_service = !l->err && (l->err = service_yield(&l->cl, l->name));
 	l->is_worth_waiting |= l->is_in_service && l->waits;
 }

@@ -213,6 +213,13 @@ static void adopt_client(void *state, struct parcel *p, const json_t *entry, boo
 	nbd_server_adopt(((struct nbd_front *)state)->nbd, p, entry, is_known);
 }
 
+static bool apply_grants(void *state, const json_t *grants, json_t *paths)
+{
+	struct nbd_front *x = state;
+
+	return !x->nbd || nbd_server_apply_grants(x->nbd, grants, paths);
+}
+
 static bool disconnect_clients(void *state)
 {
 	return nbd_server_disconnect(((struct nbd_front *)state)->nbd);
@@ -349,6 +356,7 @@ const struct frontend_ops nbd_frontend = {
 	.park = park_clients,
 	.adopt = adopt_client,
 	.protocol = "nbd",
+	.apply_grants = apply_grants,
 	.disconnect = disconnect_clients,
 	.destroy = destroy_front,
 	.count_clients = count_clients,

@@ -94,7 +94,9 @@ static bool is_serving(const struct worker_volume *v)
 static bool has_client(const struct parcel *p)
 {
 	FOR_ITEMS (entry, json_object_get(p->state, "connections")) {
-		struct pollfd socket = {.fd = parcel_get_fd(p, entry, "socket")};
+		/* A closed TCP connection only looks half-closed. */
+		struct pollfd socket = {.fd = parcel_get_fd(p, entry, "socket"),
+					.events = *get_text(entry, "client") ? POLLRDHUP : 0};
 
 		if (poll(&socket, 1, 0) <= 0)
 			return true;
@@ -163,10 +165,37 @@ static struct worker_volume *add_volume(struct link *l, const char *name, const 
 		       : worker_find(l->worker, name);
 }
 
+/* The supervisor confirms a revocation once this has reported the number of its grants. */
+static void apply_grants(struct link *l, struct worker_volume *v)
+{
+	json_t *paths, *news;
+	bool is_drained = true;
+
+	if (!v->demand.grants)
+		return;
+	paths = json_array();
+	if (v->export)
+		FOR_FRONTENDS (f, v->export)
+			is_drained &= !f->ops->apply_grants ||
+				      f->ops->apply_grants(f->state, v->demand.grants, paths);
+	/* A path that dies later, as without a quorum, is no revoked one. */
+	is_drained |= json_equal(json_object_get(v->demand.paths, "confirmed"),
+				 json_object_get(v->demand.grants, "number"));
+	news = json_pack("{s:o, s:O*}", "paths", paths, "confirmed",
+			 is_drained ? json_object_get(v->demand.grants, "number") : NULL);
+	if (!is_drained || !json_equal(news, v->demand.paths)) {
+		post_parcel(l, parcel_new(json_copy(news)), "paths", v->name);
+		loop_task_wake(&v->task);
+	}
+	json_decref(v->demand.paths);
+	v->demand.paths = news;
+}
+
 static void open_volume(struct link *l, struct parcel *p, const char *name)
 {
 	struct worker_volume *v = worker_find(l->worker, name);
 	uint64_t now = daemon_now(&l->worker->daemon), serial = parcel_number(p->state, "serial");
+	json_t *grants = json_object_get(p->state, "grants");
 	char why[WORKER_WHY_MAX];
 
 	v = v ?: add_volume(l, name, p->state, why);
@@ -185,6 +214,9 @@ static void open_volume(struct link *l, struct parcel *p, const char *name)
 	v->demand.had_client |= json_array_size(json_object_get(p->state, "connections")) > 0;
 	if (parcel_flag(p->state, "recovers"))
 		v->demand.recovers_until_ns = now + RECOVERY_NS;
+	json_decref(v->demand.grants);
+	v->demand.grants = json_is_object(grants) ? json_incref(grants) : NULL;
+	apply_grants(l, v);
 	list_append(&v->demand.parcels, &p->link);
 	if (is_serving(v) && !v->export->park_until_ns) {
 		log_select(&v->log);
@@ -212,19 +244,26 @@ static bool is_opening(struct worker_volume *v)
 	       (!is_serving(v) || is_recovering(v, daemon_now(&v->worker->daemon)));
 }
 
-/* A device is not moved, because ublk is bound to the process. */
+/* ublk is bound to the process, and the portal's connections cannot be parked. */
+static bool can_move(const struct worker_volume *v)
+{
+	struct mapped_device d;
+
+	return is_serving(v) && !export_look_up_device(v->export, &d) &&
+	       !json_array_size(json_object_get(v->demand.paths, "paths"));
+}
+
 static void release_volume(struct link *l, const char *name, const char *order)
 {
 	struct worker_volume *v = worker_find(l->worker, name);
 	bool moves = !strcmp(order, "move");
-	struct mapped_device d;
 
 	if (!v)
 		return;
 	if (v->is_stopping ||
 	    (!moves && !is_in_use(v) && (!strcmp(order, "yield") || !is_opening(v)))) {
 		close_quickly(v);
-	} else if (moves && is_serving(v) && !export_look_up_device(v->export, &d)) {
+	} else if (moves && can_move(v)) {
 		v->demand.is_moving = true;
 		export_begin_parking(v->export, MOVE_MS, true);
 	} else {
@@ -259,11 +298,22 @@ static bool take_order(struct link *l)
 	return true;
 }
 
+/* Its multipath clients never reconnect by themselves, so they would not see the new size. */
+static bool must_reopen(const struct worker_volume *v)
+{
+	struct mapped_device d;
+
+	return is_serving(v) && v->export->vol.is_outgrown &&
+	       !list_is_empty(&v->export->vol.blk.paths) && !export_look_up_device(v->export, &d);
+}
+
 static void close_if_idle(struct worker_volume *v, uint64_t now)
 {
 	if (v->is_stopping || v->demand.is_moving)
 		return;
-	if (is_in_use(v) || (is_serving(v) && now < v->export->vol.summoned_until))
+	if (must_reopen(v))
+		close_quickly(v);
+	else if (is_in_use(v) || (is_serving(v) && now < v->export->vol.summoned_until))
 		v->demand.used_ns = now;
 	else if (has_vacated(v) || is_spent(v) ||
 		 (!is_recovering(v, now) && now - v->demand.used_ns >= LINGER_NS))
@@ -297,6 +347,7 @@ static void run_tick(struct link *l, uint64_t now)
 		meta_preload(l->worker->cfg.conf->meta);
 	FOR_WORKER_VOLUMES (v, l->worker) {
 		close_if_idle(v, now);
+		apply_grants(l, v);
 		if (was_active(v) && percent >= BUSY_PERCENT)
 			json_array_append_new(active, json_string(v->name));
 	}

@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "control/query/view_plan.h"
 #include "serve/export/private.h"
+#include "serve/frontend/admission.h"
 
 void export_begin_parking(struct export *x, unsigned timeout_ms, bool may_stay)
 {
@@ -117,6 +118,17 @@ bool export_inherit_parcels(struct export *x)
 	return false;
 }
 
+/* While it has waited, its client may have been revoked, or another volume may have got the name.
+ */
+static bool is_admitted(const struct export *x, const json_t *entry)
+{
+	struct admission a;
+
+	admission_restore(&a, entry);
+	return !*a.client ||
+	       (is_of_volume(x, entry) && !admission_is_revoked(&a, *x->args->grants));
+}
+
 static void adopt_parcel(struct export *x, struct parcel *p)
 {
 	const json_t *parked = json_object_get(p->state, "parked");
@@ -129,7 +141,9 @@ static void adopt_parcel(struct export *x, struct parcel *p)
 	}
 	FOR_ITEMS (entry, json_object_get(p->state, "connections"))
 		FOR_FRONTENDS (f, x)
-			if (f->ops->adopt && !strcmp(f->ops->protocol, get_text(entry, "protocol")))
+			if (f->ops->adopt &&
+			    !strcmp(f->ops->protocol, get_text(entry, "protocol")) &&
+			    is_admitted(x, entry))
 				f->ops->adopt(f->state, p, entry, is_known);
 }
 

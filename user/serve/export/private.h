@@ -12,7 +12,7 @@
 #include "sys/io/log.h"
 
 #define EXPORT_URI_MAX	 1024
-#define EXPORT_FRONTENDS 3
+#define EXPORT_FRONTENDS 4
 #define EXPORT_STOP_MS	 5000u /* timeout for requests in flight at shutdown */
 
 struct frontend {

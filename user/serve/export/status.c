@@ -25,7 +25,7 @@ bool export_has_clients(struct export *x)
 bool export_has_connections(const struct export *x)
 {
 	return x->phase == EXPORT_SERVING && !x->is_stopping &&
-	       !list_is_empty(&x->vol.blk.channels);
+	       (!list_is_empty(&x->vol.blk.channels) || !list_is_empty(&x->vol.blk.paths));
 }
 
 bool export_needs_process(const struct export *x)
@@ -63,7 +63,8 @@ void export_add_status(void *ctx, json_t *reply)
 		json_object_set_new(reply, "worker", json_string(x->worker->name));
 	export_add_device_status(x, reply);
 	FOR_FRONTENDS (f, x)
-		f->ops->add_status(f->state, reply);
+		if (f->ops->add_status)
+			f->ops->add_status(f->state, reply);
 	json_object_set_new(reply, "clients", json_integer(export_count_clients(x)));
 	log_select(before);
 }

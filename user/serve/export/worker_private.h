@@ -21,6 +21,8 @@ struct worker_demand {
 struct volume_demand {
 	struct list parcels;
 	uint64_t serial; /* of the last one */
+	json_t *grants;	 /* NULL = it was never published */
+	json_t *paths;	 /* the last news of them */
 	uint64_t used_ns, recovers_until_ns;
 	uint64_t parts; /* of requests, at the last tick */
 	bool was_open, is_moving, had_client;

@@ -57,6 +57,8 @@ void worker_volume_free(struct worker_volume *v)
 	v->worker->nvolumes--;
 	loop_task_wake(&v->worker->report);
 	list_remove(&v->link);
+	json_decref(v->demand.grants);
+	json_decref(v->demand.paths);
 	free(v);
 }
 
@@ -252,6 +254,7 @@ static void plan_export(struct worker_volume *v)
 		.awaits_promotion = r->waits && !is_alone(v),
 		.awaits_device = r->on_demand && r->takes_over,
 		.parcels = r->on_demand ? &v->demand.parcels : NULL,
+		.grants = &v->demand.grants,
 		.ctx = r->ctx,
 		.before_opening = r->hooks ? r->hooks->before_opening : NULL,
 	};

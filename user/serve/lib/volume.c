@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "control/query/clients.h"
 #include "control/query/service.h"
 #include "base/assert.h"
 #include "base/error.h"
@@ -95,7 +96,7 @@ static int load_plan(struct xbd_volume *v, const char *name, struct volume_plan 
 		err = 0;
 	}
 	if (!err && defer && !p->snapshot)
-		err = service_yield(&cl, name);
+		err = clients_check_local(&cl, &p->v) ? -XBD_EINUSE : service_yield(&cl, name);
 	cluster_close(&cl);
 	return err ? lib_fail(v, err, "%s", cl.why) : 0;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "control/admin/json.h"
+#include "control/query/clients.h"
 #include "control/query/service.h"
 #include "serve/service/private.h"
 #include "sys/io/clock.h"
@@ -56,9 +57,12 @@ static struct offer *find_volume(struct service *s, const json_t *req, bool *is_
 
 static json_t *handle_find(void *ctx, const json_t *req)
 {
-	bool is_final, is_offered = find_volume(ctx, req, &is_final);
+	bool is_final;
+	const struct offer *o = find_volume(ctx, req, &is_final);
 
-	return is_offered || is_final ? json_pack("{s:b}", "offered", is_offered) : admin_later;
+	if (!o && !is_final)
+		return admin_later;
+	return json_pack("{s:b, s:b}", "offered", o != NULL, "published", portal_serves(ctx, o));
 }
 
 static json_t *handle_open(void *ctx, const json_t *req)
@@ -71,6 +75,10 @@ static json_t *handle_open(void *ctx, const json_t *req)
 	o = o ? offer_get(ctx, get_text(req, "volume")) : NULL;
 	if (o && !offer_listens(o) && !offer_is_in_use(o) && offer_is_foreign(o))
 		o = NULL;
+	if (o && *o->sole_user && parcel_flag(req, "is_for_client"))
+		return json_pack("{s:o, s:i}", "refusal",
+				 json_sprintf(CLIENTS_UNSHARED, o->label, o->sole_user), "errno",
+				 EBUSY);
 	if (o && json_object_get(req, "first_ms") &&
 	    parcel_number(o->refusal, "ms") > parcel_number(req, "first_ms"))
 		return json_copy(o->refusal);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/json_text.h"
+#include "control/meta/clients.h"
 #include "control/meta/follow.h"
 #include "control/meta/snapshot.h"
 #include "volume/plan.h"
@@ -22,16 +23,17 @@
 static void judge_record(struct catalog *c, struct meta *m, const char *name, const char *text)
 {
 	struct meta_volume v;
+	int rank;
 
 	if (meta_volume_parse(m, name, text, &v)) {
 		if (!json_object_get(c->offered, name))
 			json_object_set_new(c->offered, name, json_false());
 		return;
 	}
-	json_object_set_new(
-		c->offered, name,
-		json_boolean(!meta_is_hidden(&v) &&
-			     (!v.standbys.n || volume_find_standby_rank(&v, &c->conf) >= 0)));
+	rank = v.standbys.n ? volume_find_standby_rank(&v, &c->conf) : -1;
+	json_object_set_new(c->offered, name,
+			    json_boolean(!meta_is_hidden(&v) && (!v.standbys.n || rank >= 0)));
+	catalog_note_place(c, &v, rank);
 	meta_volume_free(&v);
 }
 
@@ -55,6 +57,7 @@ static void forget_others(struct catalog *c, const json_t *existing)
 			continue;
 		json_object_del(c->texts, name);
 		json_object_del(c->versions, name);
+		json_object_del(c->places, name);
 		json_object_del(c->offered, name);
 	}
 }
@@ -141,8 +144,18 @@ static void read_cached_copy(struct catalog *c)
 	c->has_tried_copy = true;
 	if (meta_last_copy_load(&copy, &c->conf, NULL))
 		return;
+	(void)catalog_read_clients(c, copy);
 	(void)read_all(c, copy);
 	meta_close(copy);
+}
+
+static void save_copy(struct catalog *c)
+{
+	char *clients = c->clients ? meta_clients_encode(c->clients) : NULL;
+
+	(void)meta_last_copy_save_all(c->common, c->texts, clients, &c->conf, c->why,
+				      sizeof(c->why));
+	free(clients);
 }
 
 static int follow_metadata(struct catalog *c)
@@ -153,13 +166,13 @@ static int follow_metadata(struct catalog *c)
 		return news < 0 ? news : 0;
 	if (news & META_RENEWED)
 		json_object_clear(c->versions);
-	err = meta_is_remote(c->meta) ? read_etcd(c, news) : read_all(c, c->meta);
+	err = news & META_COMMON || !meta_is_remote(c->meta) ? catalog_read_clients(c, c->meta) : 0;
+	err = err ?: meta_is_remote(c->meta) ? read_etcd(c, news) : read_all(c, c->meta);
 	if (err)
 		return err;
 	c->why[0] = 0;
 	if (meta_is_remote(c->meta))
-		(void)meta_last_copy_save_all(c->common, c->texts, &c->conf, c->why,
-					      sizeof(c->why));
+		save_copy(c);
 	return 0;
 }
 
@@ -183,8 +196,10 @@ static void run_round(struct loop_call *call)
 
 	if (!c->has_tried_copy) {
 		read_cached_copy(c);
-		if (c->offered)
+		if (c->offered) {
+			catalog_publish(c);
 			return;
+		}
 	}
 	if (c->meta ? c->owed || !meta_is_remote(c->meta) : c->why[0])
 		(void)poll(&(struct pollfd){c->wake_fd, POLLIN, 0}, 1, PAUSE_MS);
@@ -192,6 +207,7 @@ static void run_round(struct loop_call *call)
 	if (!err && (err = follow_metadata(c)))
 		snprintf(c->why, sizeof(c->why), "%s", meta_why(c->meta));
 	c->owed = err ? EVERYTHING : 0;
+	catalog_publish(c);
 	(void)eventfd_read(c->wake_fd, &count);
 }
 
@@ -204,6 +220,10 @@ static void free_catalog(struct loop_call *call)
 	json_decref(c->offered);
 	json_decref(c->texts);
 	json_decref(c->versions);
+	json_decref(c->places);
+	json_decref(c->clients);
+	json_decref(c->portals);
+	json_decref(c->published);
 	if (c->wake_fd >= 0)
 		close(c->wake_fd);
 	free(c);
@@ -220,8 +240,9 @@ struct catalog *catalog_new(const struct xbd_conf *conf, struct loop_task *task)
 			      .wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
 			      .texts = json_object(),
 			      .versions = json_object(),
+			      .places = json_object(),
 			      .owed = EVERYTHING};
-	if (c->wake_fd >= 0 && c->texts && c->versions)
+	if (c->wake_fd >= 0 && c->texts && c->versions && c->places)
 		return c;
 	free_catalog(&c->call);
 	return NULL;

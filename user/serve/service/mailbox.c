@@ -85,7 +85,8 @@ static void take_news(struct service *s, struct parcel *p)
 	if (parcel_number(p->state, "format") != ON_DEMAND_FORMAT) {
 		log_warn("closing the connections that another release has parked");
 	} else if (!strcmp(news, "returned") && (o = offer_get(s, volume))) {
-		reception_take_back(o, p);
+		if (!visitors_take_back(s, p))
+			reception_take_back(o, p);
 		return;
 	} else if (w && !strcmp(news, "load")) {
 		workers_note_load(s, w, p->state);
@@ -93,6 +94,8 @@ static void take_news(struct service *s, struct parcel *p)
 		note_closed(o, p->state);
 	} else if (w && o && o->worker == w && !strcmp(news, "stays")) {
 		note_stay(o);
+	} else if (w && o && o->worker == w && !strcmp(news, "paths")) {
+		offer_set_paths(o, p->state);
 	}
 	parcel_free(p);
 }

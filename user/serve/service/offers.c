@@ -47,6 +47,8 @@ void offer_free(struct offer *o)
 	XBD_ASSERT(!offer_is_in_use(o) && !offer_listens(o));
 	waiting_report(&o->waiting, false, NULL);
 	json_decref(o->refusal);
+	json_decref(o->grants);
+	json_decref(o->paths);
 	json_object_del(o->service->by_name, o->name);
 	list_remove(&o->link);
 	free(o);
@@ -70,6 +72,16 @@ void offer_request_opening(struct offer *o, const char *flag)
 {
 	if (flag || list_is_empty(&o->parcels))
 		offer_enqueue(o, parcel_new(flag ? json_pack("{s:b}", flag, true) : json_object()));
+}
+
+void offer_set_paths(struct offer *o, json_t *news)
+{
+	if (!o->grants)
+		return;
+	json_decref(o->paths);
+	o->paths = json_incref(news);
+	o->service->portal.has_news = true;
+	loop_task_wake(&o->service->portal.task);
 }
 
 static void name_mark(const struct offer *o, char path[PATH_MAX])

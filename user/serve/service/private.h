@@ -7,6 +7,7 @@
 #include "control/query/waiting.h"
 #include "serve/export/client_access.h"
 #include "serve/frontend/nbd/greeter.h"
+#include "serve/frontend/nbd/socket.h"
 #include "serve/service/catalog.h"
 #include "serve/service/policy.h"
 #include "sys/io/cpu.h"
@@ -52,6 +53,11 @@ struct offer {
 	struct crash_record crashes;
 	json_t *refusal; /* the reply to "open" after its last opening has failed; NULL = none */
 
+	json_t *grants; /* for its worker, see admission.h; NULL = it was never published */
+	json_t *paths;	/* that worker's last news of them */
+	char uuid[XBD_UUID_TEXT];	  /* while it is published */
+	char sole_user[XBD_NAME_MAX + 1]; /* the client that has it to itself, or "" */
+
 	struct waiting waiting;
 	uint64_t refused_until; /* that report stands for a client that may try again */
 	char label[XBD_NAME_MAX + 1];
@@ -67,6 +73,38 @@ struct service_worker {
 	bool is_leaving; /* it takes no more orders */
 	struct worker_load load;
 	uint64_t heard_ns, used_ns;
+};
+
+enum portal_port { PORTAL_NVME, PORTAL_DISCOVERY, PORTAL_NBD, PORTAL_PORTS };
+
+struct portal_socket {
+	struct portal *portal;
+	struct loop_request *poll; /* NULL = it does not listen */
+	int fd;
+	bool is_readable;
+};
+
+/* Where clients outside the cluster connect. It has a task of its own, for floods. */
+struct portal {
+	struct loop_task task;
+	json_t *published; /* see publications.h */
+	struct portal_socket socket[PORTAL_PORTS];
+	uint64_t check_at;
+	char address[NBD_HOST_TEXT]; /* of its sockets; "" = all */
+	json_t *addresses; /* at which clients reach it, as ADDRESS[/BITS]; NULL = it is off */
+	char why[256];	   /* a socket is missing */
+
+	struct list visitors;
+	unsigned nvisitors;
+	uint32_t visits;
+	json_t *refusals; /* by client or address: {"text", "until", "mistake"} */
+
+	uint64_t grants;    /* the last number that some have got */
+	uint64_t confirmed; /* the serial of the record that all workers obey */
+	bool has_news;
+	uint64_t report_at;
+	json_t *report;
+	struct lock_holder *holder;
 };
 
 struct service {
@@ -87,6 +125,7 @@ struct service {
 	struct list offers;
 	json_t *by_name;
 	struct list greeters;
+	struct portal portal;
 	bool are_sockets_stored; /* the service manager has those of now */
 	bool has_store;
 
@@ -136,6 +175,8 @@ void offer_free(struct offer *o);
 void offer_enqueue(struct offer *o, struct parcel *p);
 /* Without a client. flag: NULL, "takes_over", or "recovers" if it may have been left open. */
 void offer_request_opening(struct offer *o, const char *flag);
+/* news: of its worker; NULL = it has none. */
+void offer_set_paths(struct offer *o, json_t *news);
 /* A file that outlasts a crash of the host says that the volume is open. */
 void offer_mark_open(const struct offer *o, bool is_open);
 bool offer_is_marked_open(const struct offer *o);
@@ -168,6 +209,30 @@ void reception_take_back(struct offer *o, struct parcel *p);
 void reception_run(struct service *s);
 /* Turns the handshakes in progress into parcels of their offers. */
 void reception_stop(struct service *s);
+/* For a connection that the portal has admitted. Takes the entry, but not the descriptor. */
+void reception_admit(struct offer *o, int fd, json_t *entry);
+
+/* grants.c */
+/* The catalog has news. Takes a new reference. */
+void grants_apply(struct service *s, json_t *published);
+/* Keeps the portal's report in the metadata, or withdraws it. */
+void grants_report(struct service *s, bool is_on);
+
+/* visitors.c */
+/* Takes the descriptor. */
+void visitors_accept(struct service *s, enum portal_port port, int fd);
+/* True: it was a connection of the portal that a worker has refused, and is freed. */
+bool visitors_take_back(struct service *s, struct parcel *p);
+void visitors_run(struct service *s);
+void visitors_close(struct service *s);
+
+/* portal.c */
+void portal_init(struct service *s);
+/* It takes no more clients. Its report stays until portal_free, when the workers have ended. */
+void portal_close(struct service *s);
+void portal_free(struct service *s);
+/* o may be NULL. */
+bool portal_serves(const struct service *s, const struct offer *o);
 
 /* sockets.c */
 /* Takes over those that the service manager has kept. */

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "control/query/clients.h"
 #include "serve/service/private.h"
 
 #define REFUSED_NS (5 * NS_S) /* a guest that reconnects by itself has come again by then */
@@ -85,8 +86,34 @@ static void enqueue_greeter(struct offer *o, const struct greeter *g)
 		enqueue_connection(o, p, nbd_greeter_save(&g->nbd, p));
 }
 
+void reception_admit(struct offer *o, int fd, json_t *entry)
+{
+	struct parcel *p = has_room(o) ? parcel_new(json_object()) : NULL;
+
+	if (p && !json_object_set_new(entry, "socket", parcel_add_fd(p, fd))) {
+		enqueue_connection(o, p, entry);
+		return;
+	}
+	parcel_free(p);
+	json_decref(entry);
+}
+
+/* NULL = local clients may use it. */
+static const char *explain_sole_user(const struct offer *o, char text[CLUSTER_WHY_MAX])
+{
+	snprintf(text, CLUSTER_WHY_MAX, CLIENTS_UNSHARED, o->label, o->sole_user);
+	return *o->sole_user ? text : NULL;
+}
+
+static void report_refusal(struct offer *o, const char *text)
+{
+	o->refused_until = service_now(o->service) + REFUSED_NS;
+	waiting_report(&o->waiting, false, text);
+}
+
 void reception_accept(struct offer *o, enum socket_kind kind, int fd)
 {
+	char why[CLUSTER_WHY_MAX];
 	struct nbd_greeter nbd;
 	struct parcel *p;
 
@@ -98,8 +125,9 @@ void reception_accept(struct offer *o, enum socket_kind kind, int fd)
 		add_greeter(o, &nbd, NULL);
 		return;
 	}
-	p = parcel_new(json_object());
-	if (p)
+	if (explain_sole_user(o, why))
+		report_refusal(o, why);
+	else if ((p = parcel_new(json_object())))
 		enqueue_connection(o, p,
 				   json_pack("{s:s, s:o}", "protocol", "vhost-user", "socket",
 					     parcel_add_fd(p, fd)));
@@ -114,7 +142,7 @@ static struct offer *get_volume(struct offer *o)
 	return offer_get(o->service, name);
 }
 
-/* Only the handshake of NBD can tell a client why. */
+/* Only the handshake of NBD can tell a local client why. */
 void reception_take_back(struct offer *o, struct parcel *p)
 {
 	const json_t *entry = json_array_get(json_object_get(p->state, "connections"), 0);
@@ -126,8 +154,7 @@ void reception_take_back(struct offer *o, struct parcel *p)
 		if (volume && nbd_greeter_restore(&nbd, p, entry))
 			add_greeter(volume, &nbd, refusal);
 	} else if (refusal) {
-		o->refused_until = service_now(o->service) + REFUSED_NS;
-		waiting_report(&o->waiting, false, get_text(p->state, "refusal"));
+		report_refusal(o, get_text(p->state, "refusal"));
 	} else {
 		offer_enqueue(o, p);
 		return;
@@ -145,9 +172,12 @@ static void refuse_greeter(struct greeter *g, const char *text)
 static void route_greeter(struct greeter *g, const char *name)
 {
 	struct offer *o = offer_get(g->offer->service, name);
+	char why[CLUSTER_WHY_MAX];
 
 	if (!o) {
 		refuse_greeter(g, "that is not the name of a snapshot");
+	} else if (explain_sole_user(o, why)) {
+		refuse_greeter(g, why);
 	} else if (o != g->offer && !offer_is_in_use(o) && offer_is_foreign(o)) {
 		refuse_greeter(g, "another export of this host has the snapshot: use its socket");
 	} else {

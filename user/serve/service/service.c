@@ -43,6 +43,8 @@ static bool follow_catalog(struct service *s)
 
 	if (has_ended && c->offered && !json_equal(c->offered, s->offered))
 		apply_catalog(s, c->offered);
+	if (has_ended && c->published && !json_equal(c->published, s->portal.published))
+		grants_apply(s, c->published);
 	if (has_ended && !*c->why != !*s->catalog_why) {
 		if (*c->why)
 			log_warn("%s", c->why);
@@ -204,6 +206,7 @@ static int stop_service(struct service *s)
 	FOR_SERVICE_WORKERS (w, s)
 		workers_dismiss(w);
 	admin_close(s->admin);
+	portal_close(s);
 	reception_stop(s);
 	mailbox_post_parcels(s);
 	if (s->has_store && !s->are_sockets_stored)
@@ -233,6 +236,7 @@ static void free_service(struct service *s)
 	json_decref(s->by_name);
 	json_decref(s->offered);
 	loop_task_cancel(&s->task);
+	portal_free(s);
 	loop_calls_free(&s->calls);
 	daemon_free(&s->daemon);
 	free(s);
@@ -252,6 +256,7 @@ int service_run(const struct xbd_conf *conf)
 	list_init(&s->greeters);
 	loop_tasks_init(&s->tasks, &s->daemon.loop);
 	loop_task_init(&s->task, &s->tasks, run_service);
+	portal_init(s);
 	loop_calls_init(&s->calls, &s->daemon.loop);
 	err = start_service(s) ?: daemon_run(&s->daemon);
 	stop_err = stop_service(s);

@@ -9,6 +9,10 @@
  *   offers      the table of volumes and snapshots
  *   workers     their processes, and the orders for them
  *   reception   new connections, until they name their export
+ *   publications, visit   sans-I/O: which clients outside the cluster are admitted
+ *   grants      tells the workers of these clients, and reports their paths
+ *   visitors    their connections, until they are authenticated
+ *   portal      listens for them
  *   sockets     listens, unless another export has the volume
  *   mailbox     the news of workers, also of those before a restart
  *   admin       the control socket

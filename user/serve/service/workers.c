@@ -143,8 +143,9 @@ static int send_order(struct offer *o, struct service_worker *w, struct parcel *
 		      const char *order)
 {
 	int err = json_object_update_new(p->state,
-					 json_pack("{s:s, s:s, s:I}", "order", order, "volume",
-						   o->name, "serial", (json_int_t)o->serial + 1))
+					 json_pack("{s:s, s:s, s:I, s:O?}", "order", order,
+						   "volume", o->name, "serial",
+						   (json_int_t)o->serial + 1, "grants", o->grants))
 			  ? -ENOMEM
 			  : parcel_send(w->channel, p);
 
@@ -212,6 +213,7 @@ void workers_unassign(struct offer *o)
 	o->worker->used_ns = service_now(o->service);
 	o->worker = NULL;
 	o->is_leaving = false;
+	offer_set_paths(o, NULL);
 }
 
 static void measure_cpus(struct service *s)

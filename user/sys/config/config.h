@@ -96,6 +96,8 @@ struct conf_export {
 	char tls_psk[CONF_PATH_MAX];
 	bool tls_verify_peer;
 	bool tcp_without_tls;
+	char portal[512];
+	uint32_t portal_nbd_port;
 	uint32_t connections_max;
 	uint32_t handshake_ms;
 	uint32_t take_over; /* enum conf_take_over */
@@ -269,6 +271,11 @@ struct xbd_conf {
 	X("export", "tcp_without_tls", export.tcp_without_tls, BOOL, "false", 0, 0, NULL,          \
 	  "serve remote clients without TLS. Any machine that can reach the address can then "     \
 	  "read and modify the volume, so use this only on trusted networks")                      \
+	X("export", "portal", export.portal, NETS, "", 0, 0, NULL,                                 \
+	  "subnet or address, such as 192.168.1.0/24, in which the export service accepts the "    \
+	  "clients of published volumes; empty = all addresses of this host")                      \
+	X("export", "portal_nbd_port", export.portal_nbd_port, NUMBER, "10809", 1, 65535, NULL,    \
+	  "TCP port for the clients of xbd volume publish --nbd")                                  \
 	X("export", "connections_max", export.connections_max, NUMBER, "64", 1, 1024, NULL,        \
 	  "maximum number of concurrent NBD connections")                                          \
 	X("export", "handshake_ms", export.handshake_ms, NUMBER, "10000", 100, 600000, NULL,       \

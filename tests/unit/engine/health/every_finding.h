@@ -174,6 +174,13 @@ static const struct row {
 	LOCAL(HOST_PLAN_INVALID, "host", NOTE),
 	LOCAL(HOST_CPU_MISMATCH, "host", NOTE),
 
+	/* table_clients.h */
+	SURVEYED(CLIENT_WAITING, "volume", DOWN),
+	SURVEYED(CLIENT_WITHOUT_PORTAL, "volume", DOWN),
+	SURVEYED(CLIENT_PATHS_MISSING, "volume", DEGRADED),
+	SURVEYED(CLIENT_REFUSED, "host", DEGRADED),
+	SURVEYED(PORTAL_NOT_LISTENING, "host", DEGRADED),
+
 	/* table_content.h */
 	LOCAL(BLOCK_DAMAGED, "export", DEGRADED), /* only logged */
 	LOCAL(DISK_DAMAGES_DATA, "node", NOTE),

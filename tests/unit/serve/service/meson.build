@@ -3,8 +3,14 @@ test('service-policy',
     executable('test_service_policy', 'test_policy.c', include_directories: inc,
         dependencies: [service_policy, dep_cmocka]),
     suite: 'unit')
+test('service-visit', executable('test_service_visit', 'test_visit.c', dependencies: [service, nvme_host, dep_cmocka]),
+    suite: 'unit')
 foreach name : ['volumes_open_on_demand', 'crashes_stay_local', 'clients_stay_connected', 'a_mirror_fails_over']
     test('service-' + name, find_program(name), args: [xbd, xbdd], suite: 'unit', timeout: 180)
+endforeach
+foreach name, scenarios : {'serve': ['requests', 'failover', 'sharing'], 'admit': ['access', 'revocation', 'nbd']}
+    test('service-portals_' + name + '_clients', find_program('volumes_are_published'), args: [xbd, xbdd, scenarios],
+        suite: slow_unit, timeout: 240)
 endforeach
 test('service-idle_volumes_cost_etcd_nothing', find_program('idle_volumes_cost_etcd_nothing'), args: [xbd, xbdd],
     suite: slow_unit, timeout: 240)

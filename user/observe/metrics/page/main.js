@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 // Polls while the page is visible, and draws it.
 import {activity} from './chart.js';
+import {clients} from './clients.js';
 import {el, show, showFewer, showMore} from './dom.js';
 import {events} from './events.js';
 import {duration} from './format.js';
@@ -68,7 +69,7 @@ function draw() {
 	if (!cluster)
 		return;
 	document.querySelector('main').hidden = false;
-	for (const [id, section] of Object.entries({problems, repairs, servers, etcd, mirrors, events, notes}))
+	for (const [id, section] of Object.entries({problems, repairs, servers, etcd, mirrors, clients, events, notes}))
 		show(id, section(cluster));
 	show('activity', activity(documents.load.data, selected));
 	show('volumes', volumeTable(cluster, {filter: filter.value, order: order.value, selected}));

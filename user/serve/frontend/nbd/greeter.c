@@ -167,6 +167,24 @@ enum nbd_greeting nbd_greeter_run(struct nbd_greeter *g, const char *volume, con
 	return res ? NBD_GREETING_ENDED : NBD_GREETING_WAITS;
 }
 
+enum nbd_greeting nbd_greeter_await_tls(struct nbd_greeter *g)
+{
+	static const char text[] = "this server requires TLS";
+	int res = g->has_flags ? 1 : read_flags(g);
+	struct option o;
+
+	while (!g->awaits_tls && res > 0 && (res = peek_option(g, &o)) > 0) {
+		g->awaits_tls = o.type == NBD_OPT_STARTTLS && !o.len;
+		if (++g->options > OPTIONS_MAX || o.type == NBD_OPT_EXPORT_NAME ||
+		    o.type == NBD_OPT_ABORT ||
+		    recv(g->fd, o.bytes, NBD_OPT_BYTES + o.len, MSG_DONTWAIT) < 0 ||
+		    !send_reply(g, o.type, g->awaits_tls ? NBD_REP_ACK : NBD_REP_ERR_TLS_REQD, text,
+				g->awaits_tls ? 0 : sizeof(text) - 1))
+			return NBD_GREETING_ENDED;
+	}
+	return g->awaits_tls ? NBD_GREETING_NAMED : res ? NBD_GREETING_ENDED : NBD_GREETING_WAITS;
+}
+
 json_t *nbd_greeter_save(const struct nbd_greeter *g, struct parcel *p)
 {
 	return json_pack("{s:s, s:o, s:s, s:b, s:b, s:b, s:b}", "protocol", "nbd", "socket",

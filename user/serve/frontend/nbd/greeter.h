@@ -13,7 +13,7 @@
 
 struct nbd_greeter {
 	int fd;
-	bool has_flags, fixed, no_zeroes, structured, extended;
+	bool has_flags, fixed, no_zeroes, structured, extended, awaits_tls;
 	unsigned options;
 };
 
@@ -31,6 +31,8 @@ bool nbd_greeter_start(struct nbd_greeter *g, int fd);
  */
 enum nbd_greeting nbd_greeter_run(struct nbd_greeter *g, const char *volume, const char *refusal,
 				  char name[NBD_GREETER_NAME_BYTES]);
+/* In its place, for a client that must use TLS. NAMED: its ClientHello comes next. */
+enum nbd_greeting nbd_greeter_await_tls(struct nbd_greeter *g);
 
 /* A new entry for a parcel's connections. */
 json_t *nbd_greeter_save(const struct nbd_greeter *g, struct parcel *p);

@@ -91,7 +91,7 @@ static void open_connection(struct nbd_listener *li, int fd)
 	if (s->draining || !admit_client(s, fd, &peer)) {
 		close(fd);
 	} else if (has_room(s, is_tcp)) {
-		nbd_session_open(li, fd, &peer);
+		nbd_session_open(li, fd, &peer, NULL);
 		s->count.connections++;
 		nbd_server_check_later(s);
 	} else if (GUARD(HANDSHAKE_YIELDS, evict_handshake(s, is_tcp))) {

@@ -7,7 +7,7 @@ lib_nbd_proto = static_library('xbd_nbd_proto', nbd_proto_sources,
     include_directories: inc, dependencies: block)
 nbd_proto = declare_dependency(link_with: lib_nbd_proto, include_directories: inc,
     dependencies: block)
-nbd_deps = [nbd_proto, io, dep_crypto, dep_ssl]
+nbd_deps = [nbd_proto, io, dep_crypto, dep_jansson, dep_ssl]
 lib_nbd = static_library('xbd_nbd', 'psk.c', 'tls_file.c', 'revocation.c', 'certificates.c', 'credentials.c',
     'tls.c', 'socket.c', 'identity.c', 'schedule.c', 'refusal.c', 'renewal.c', 'tls_session.c', 'peer.c', 'writer.c', 'session.c',
     'listener.c', 'supervise.c', 'server.c', 'parking.c', 'greeter.c', 'client.c',

@@ -8,9 +8,12 @@
 
 #include "serve/frontend/channel_state.h"
 #include "serve/frontend/nbd/server_private.h"
+#include "sys/io/pages.h"
 
-static const char *const awaited[] = {
-	[NBD_GREET] = "flags", [NBD_OPTION] = "option", [NBD_COMMAND] = "command"};
+static const char *const awaited[] = {[NBD_GREET] = "flags",
+				      [NBD_OPTION] = "option",
+				      [NBD_STARTTLS] = "tls",
+				      [NBD_COMMAND] = "command"};
 
 static bool can_be_parked(const struct nbd_session *ss)
 {
@@ -28,6 +31,8 @@ bool nbd_server_pause(struct nbd_server *s, bool is_paused)
 	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++) {
 		if (ss->fd < 0)
 			continue;
+		if (is_paused && ss->tcp) /* TLS cannot pass to another process */
+			nbd_conn_drain(&ss->conn);
 		is_quiet &= can_be_parked(ss);
 		if (is_change)
 			nbd_session_schedule(ss);
@@ -116,21 +121,37 @@ static bool restore_conn(struct nbd_conn *c, const json_t *entry)
 	       (!*input || OPENSSL_hexstr2buf_ex(c->in, sizeof(c->in), &c->in_tail, input, ':'));
 }
 
+/* False: its client has left, or memory is exhausted. */
+static bool prepare_tls(struct nbd_server *s, int fd, struct sockaddr_storage *peer)
+{
+	s->tls_buffers = s->tls_buffers ?: pages_alloc_sparse(s->sessions_max * NBD_TLS_BYTES);
+	return s->tls_buffers &&
+	       !getpeername(fd, (struct sockaddr *)peer, &(socklen_t){sizeof(*peer)});
+}
+
 void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entry, bool is_known)
 {
-	const struct sockaddr_storage peer = {.ss_family = AF_UNIX};
+	struct sockaddr_storage peer = {.ss_family = AF_UNIX};
 	int fd = parcel_take_fd(p, entry, "socket");
+	struct admission admission;
 	struct nbd_session *ss;
 
 	if (fd < 0)
 		return;
+	admission_restore(&admission, entry);
+	if (admission.uses_tls && !prepare_tls(s, fd, &peer)) {
+		close(fd);
+		return;
+	}
 	if (s->draining || s->open >= s->conns_max) {
 		s->count.refused++;
 		nbd_log_refusal(s, &peer, "all connections are in use");
 		close(fd);
 		return;
 	}
-	ss = nbd_session_open(&s->listeners[0], fd, &peer);
+	ss = nbd_session_open(&s->listeners[0], fd, &peer, &admission);
+	if (admission.uses_tls)
+		ss->conn.tls = NBD_TLS_REQUIRED;
 	s->count.connections++;
 	nbd_server_check_later(s);
 	ss->use = (enum nbd_use)min_u64(parcel_number(entry, "use"), NBD_USE_INTERRUPTED);
@@ -139,4 +160,26 @@ void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entr
 		nbd_session_kill(ss);
 	}
 	channel_state_restore(&ss->channel, json_object_get(entry, "channel"), is_known);
+}
+
+bool nbd_server_apply_grants(struct nbd_server *s, const json_t *grants, json_t *paths)
+{
+	bool is_drained = true;
+
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++) {
+		if (ss->fd < 0 || !*ss->admission.client)
+			continue;
+		if (admission_is_revoked(&ss->admission, grants)) {
+			nbd_session_log_refusal(ss, "its access was revoked");
+			nbd_session_kill(ss);
+			is_drained = false;
+			continue;
+		}
+		ss->admission.is_shared = parcel_flag(grants, "shared");
+		if (ss->admission.is_shared) /* see nbd_session_set_remote */
+			ss->channel.machine = (struct blk_machine){0};
+		if (nbd_conn_in_transmission(&ss->conn))
+			admission_list_path(paths, ss->admission.client, "nbd");
+	}
+	return is_drained;
 }

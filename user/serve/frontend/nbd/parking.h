@@ -12,5 +12,7 @@ bool nbd_server_pause(struct nbd_server *s, bool is_paused);
 void nbd_server_park(struct nbd_server *s, struct parcel *p, json_t *entries);
 /* Takes the connection of such an entry, or of a greeter. is_known: see channel_state.h. */
 void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entry, bool is_known);
+/* For the connections that the portal has admitted: as apply_grants of struct frontend_ops. */
+bool nbd_server_apply_grants(struct nbd_server *s, const json_t *grants, json_t *paths);
 
 #endif

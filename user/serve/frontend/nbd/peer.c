@@ -53,7 +53,8 @@ void nbd_session_set_remote(struct nbd_session *ss)
 	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)&ss->peer;
 	struct blk_machine machine = {0};
 
-	if (!nbd_address_is_loopback(&ss->peer)) {
+	/* The clients of a shared volume write side by side, like those of this host. */
+	if (!nbd_address_is_loopback(&ss->peer) && !ss->admission.is_shared) {
 		if (ss->peer.ss_family == AF_INET)
 			memcpy(machine.address, &in4->sin_addr, sizeof(in4->sin_addr));
 		else

@@ -9,6 +9,7 @@
 
 #include "base/container.h"
 #include "base/list.h"
+#include "serve/frontend/admission.h"
 #include "serve/frontend/nbd/conn.h"
 #include "serve/frontend/nbd/server.h"
 #include "serve/frontend/nbd/socket.h"
@@ -42,6 +43,7 @@ struct nbd_session {
 	bool is_old_writer; /* its client knows: a request was refused */
 	enum nbd_use use;   /* of the client's closed connections */
 	struct nbd_identity identity;
+	struct admission admission;
 	struct sockaddr_storage peer;
 	struct nbd_tls tls;
 	struct nbd_ticket ticket; /* for the credentials of its TLS handshake */
@@ -151,9 +153,10 @@ void nbd_writer_refuse(struct nbd_session *ss);
 void nbd_writer_close(struct nbd_session *ss);
 
 /* session.c */
-/* A connection from `peer` was accepted, and a slot is free. */
+/* A connection from `peer` was accepted, and a slot is free. admission: NULL = none. */
 struct nbd_session *nbd_session_open(struct nbd_listener *li, int fd,
-				     const struct sockaddr_storage *peer);
+				     const struct sockaddr_storage *peer,
+				     const struct admission *admission);
 /* Parse on, start what I/O can be started, or bring the connection to its end. */
 void nbd_session_run(struct nbd_session *ss);
 /* See struct nbd_env. */

@@ -317,7 +317,8 @@ static void enlarge_send_buffer(int fd)
 }
 
 struct nbd_session *nbd_session_open(struct nbd_listener *li, int fd,
-				     const struct sockaddr_storage *peer)
+				     const struct sockaddr_storage *peer,
+				     const struct admission *admission)
 {
 	struct nbd_server *s = li->server;
 	struct nbd_session *ss = s->free ?: &s->sessions[s->nsessions++];
@@ -331,6 +332,7 @@ struct nbd_session *nbd_session_open(struct nbd_listener *li, int fd,
 	ss->is_parked = false;
 	ss->ticket = (struct nbd_ticket){0};
 	ss->peer = *peer;
+	ss->admission = admission ? *admission : (struct admission){0};
 	ss->opened_ns = loop_now(s->loop);
 	ss->number = s->count.connections;
 	ss->on_recv.fn = on_recv;

@@ -70,15 +70,15 @@ static BIO_METHOD *record_method(void)
 	return m;
 }
 
-int nbd_tls_start(struct nbd_tls *t, struct nbd_credentials *credentials)
+static int start_server(struct nbd_tls *t, SSL_CTX *ctx)
 {
-	BIO *b = record_method() ? BIO_new(record_method()) : NULL;
+	BIO *b = ctx && record_method() ? BIO_new(record_method()) : NULL;
 
 	XBD_ASSERT(!t->ssl && t->in && t->out);
 	t->in_head = t->in_tail = t->out_head = t->out_tail = 0;
 	t->ended = t->user_known = false;
 	t->user[0] = 0;
-	t->ssl = b ? SSL_new(nbd_credentials_context(credentials)) : NULL;
+	t->ssl = b ? SSL_new(ctx) : NULL;
 	if (!t->ssl) {
 		BIO_free(b);
 		return -ENOMEM;
@@ -89,6 +89,61 @@ int nbd_tls_start(struct nbd_tls *t, struct nbd_credentials *credentials)
 	SSL_set_app_data(t->ssl, t);
 	SSL_set_accept_state(t->ssl);
 	return 0;
+}
+
+int nbd_tls_start(struct nbd_tls *t, struct nbd_credentials *credentials)
+{
+	return start_server(t, nbd_credentials_context(credentials));
+}
+
+static unsigned copy_key(SSL *ssl, const char *identity, unsigned char *to, unsigned max)
+{
+	const struct nbd_tls *t = SSL_get_app_data(ssl);
+	const uint8_t *key = t->key ?: t->finder->find(t->finder->ctx, identity);
+
+	if (!key || max < NBD_TLS_KEY_BYTES)
+		return 0;
+	memcpy(to, key, NBD_TLS_KEY_BYTES);
+	return NBD_TLS_KEY_BYTES;
+}
+
+/* One for the process. Linux's NVMe client fails if it gets a session ticket. */
+static SSL_CTX *key_context(void)
+{
+	static SSL_CTX *ctx;
+
+	if (ctx || !(ctx = SSL_CTX_new(TLS_server_method())))
+		return ctx;
+	SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
+	SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256");
+	SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
+	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+	SSL_CTX_set_num_tickets(ctx, 0);
+	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
+	SSL_CTX_set_psk_server_callback(ctx, copy_key);
+	return ctx;
+}
+
+int nbd_tls_start_with_key(struct nbd_tls *t, const uint8_t key[NBD_TLS_KEY_BYTES])
+{
+	t->key = key;
+	return start_server(t, key_context());
+}
+
+bool nbd_tls_check_hello(struct nbd_tls *t, uint32_t len, const struct nbd_key_finder *finder)
+{
+	char why[NBD_WHY];
+	bool is_proved;
+
+	XBD_ASSERT(len <= NBD_TLS_IN_BYTES);
+	t->finder = finder;
+	if (nbd_tls_start_with_key(t, NULL))
+		return false;
+	t->in_tail = len;
+	/* A pre-shared key counts as a resumed session once its binder is verified. */
+	is_proved = nbd_tls_handshake(t, why) == NBD_TLS_MORE && SSL_session_reused(t->ssl);
+	nbd_tls_free(t);
+	return is_proved;
 }
 
 void nbd_tls_free(struct nbd_tls *t)
@@ -123,7 +178,7 @@ static void explain_failure(const struct nbd_tls *t, char *why)
 			 X509_verify_cert_error_string(SSL_get_verify_result(t->ssl)));
 	else if (reason > SSL_AD_REASON_OFFSET)
 		snprintf(why, NBD_WHY, "it ended the TLS handshake: %s", text ? text : "alert");
-	else if (SSL_get_certificate(t->ssl))
+	else if (SSL_get_certificate(t->ssl) || t->key)
 		snprintf(why, NBD_WHY, "TLS: %s", text ? text : "unknown error");
 	else
 		explain_user(t, why);

@@ -22,9 +22,16 @@
 #define NBD_TLS_EXTRA	  256u	      /* most that a record of ours is longer than that */
 #define NBD_TLS_IN_BYTES  (9 * (NBD_TLS_PLAIN + NBD_TLS_EXTRA))
 #define NBD_TLS_OUT_BYTES (9 * (NBD_TLS_PLAIN + NBD_TLS_EXTRA))
+#define NBD_TLS_KEY_BYTES 32u
 
 struct nbd_credentials;
 struct ssl_st;
+
+struct nbd_key_finder {
+	/* The key for a PSK identity; NULL = there is none. */
+	const uint8_t *(*find)(void *ctx, const char *identity);
+	void *ctx;
+};
 
 struct nbd_tls {
 	struct ssl_st *ssl; /* NULL = this connection has no TLS */
@@ -33,12 +40,22 @@ struct nbd_tls {
 	bool ended;	 /* the peer sends nothing any more */
 	char user[64];	 /* the name by which the client uses a pre-shared key */
 	bool user_known; /* there is a key for it */
+	/* Without credentials: one of these gives the key. */
+	const uint8_t *key;
+	const struct nbd_key_finder *finder;
 };
 
 enum nbd_tls_step { NBD_TLS_MORE, NBD_TLS_READY, NBD_TLS_FAILED };
 
 /* Begin as the server's side. The caller has set t->in and t->out. 0 or -ENOMEM. */
 int nbd_tls_start(struct nbd_tls *t, struct nbd_credentials *credentials);
+/* The same for TLS 1.3 with this pre-shared key, which is borrowed. NVMe/TCP uses it, too. */
+int nbd_tls_start_with_key(struct nbd_tls *t, const uint8_t key[NBD_TLS_KEY_BYTES]);
+/*
+ * Does this ClientHello prove that its sender has the key of its identity? The process that takes
+ * the connection then begins with nbd_tls_start_with_key. It uses the buffers of t.
+ */
+bool nbd_tls_check_hello(struct nbd_tls *t, uint32_t len, const struct nbd_key_finder *finder);
 /* t->ssl is NULL after it. */
 void nbd_tls_free(struct nbd_tls *t);
 

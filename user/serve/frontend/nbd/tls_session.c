@@ -15,13 +15,14 @@ void nbd_tls_session_start(struct nbd_session *ss)
 	size_t at = (size_t)(ss - s->sessions) * NBD_TLS_BYTES;
 
 	XBD_ASSERT(s->tls_buffers && !ss->receiving && !ss->sending);
-	if (!nbd_server_renew_credentials(s, &ss->ticket)) {
+	if (!ss->admission.uses_tls && !nbd_server_renew_credentials(s, &ss->ticket)) {
 		nbd_server_retry_later(s);
 		return;
 	}
 	ss->tls.in = s->tls_buffers + at;
 	ss->tls.out = ss->tls.in + NBD_TLS_IN_BYTES;
-	if (nbd_tls_start(&ss->tls, s->credentials)) {
+	if (ss->admission.uses_tls ? nbd_tls_start_with_key(&ss->tls, ss->admission.key)
+				   : nbd_tls_start(&ss->tls, s->credentials)) {
 		nbd_session_log_refusal(ss, "out of memory for TLS");
 		nbd_conn_kill(&ss->conn);
 	}

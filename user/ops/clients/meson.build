@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: BSD-2-Clause
+ops_src += files('portals.c', 'publish.c', 'record.c')

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "ops/clients/publish.h"
+
+#include "base/json_items.h"
+#include "base/json_text.h"
+#include "base/minmax.h"
+#include "control/query/daemons.h"
+#include "control/query/look_up.h"
+#include "control/query/service.h"
+#include "control/query/take_over.h"
+#include "ops/clients/private.h"
+#include "ops/op.h"
+#include "ops/volume/change.h"
+
+#define PROBE_ETCD_MS 500u /* then the cached copy counts */
+
+static int check_unused(struct op *op)
+{
+	char client[XBD_NAME_MAX + 1];
+	int err;
+
+	if (*clients_name_user(op->cl, &op->v, &(bool){false}, client))
+		return 0;
+	service_close(op->cl, op->v.name);
+	err = owner_evict_unused(&op->owner, &op->v)
+		      ?: take_over_query(op->cl, &op->v, OPENER_IF_FREE);
+	if (err != -EBUSY && err != -XBD_EINUSE)
+		return err == -ENOTCONN || err == -EINTR ? err : 0;
+	return cluster_fail(
+		op->cl, -EBUSY,
+		"%s: stop its clients there, or add --shared if its file system is made "
+		"for several hosts",
+		op->cl->why);
+}
+
+static void note_new_sharing(struct op *op, const struct client_request *r)
+{
+	char client[XBD_NAME_MAX + 1];
+	bool is_shared;
+
+	if (*clients_name_user(op->cl, &op->v, &is_shared, client) && !is_shared &&
+	    strcmp(client, r->name))
+		cluster_note(
+			op->cl,
+			"warning: client %s has had volume %s to itself, and shares it from now on",
+			client, op->v.name);
+}
+
+/* The portals start with the first client, and a volume without standbys needs their reports. */
+int volume_publish(struct cluster *cl, const char *volume, const struct client_request *r)
+{
+	struct op op;
+	struct edit e = {.cl = cl, .r = r, .v = &op.v, .is_dry = true};
+	int err = op_begin(&op, cl, volume, OP_EDIT | OP_NODES) ?: edit_record(&e, edit_grant);
+
+	if (!err && !r->is_shared)
+		err = check_unused(&op);
+	else if (!err)
+		note_new_sharing(&op, r);
+	e.is_dry = false;
+	err = err ?: edit_record(&e, edit_add_client) ?: portals_prepare(cl, &op.v);
+	err = op_end(&op, err ?: edit_record(&e, edit_grant));
+	if (!err)
+		portals_await_grant(cl, volume, &e);
+	return err;
+}
+
+static int revoke_access(struct cluster *cl, const struct meta_volume *v,
+			 const struct client_request *r, edit_fn *edit)
+{
+	struct edit e = {.cl = cl, .r = r, .v = v};
+	int err = edit_record(&e, edit) ?: portals_await_revocation(&e);
+
+	json_decref(e.unconfirmed);
+	e.confirmed = e.serial;
+	return err ?: edit_record(&e, edit_confirm);
+}
+
+int volume_unpublish(struct cluster *cl, const char *volume, const struct client_request *r)
+{
+	AUTO(meta_volume) v = {0};
+
+	return cluster_get_volume(cl, volume, &v) ?: revoke_access(cl, &v, r, edit_revoke);
+}
+
+int client_rekey(struct cluster *cl, const struct client_request *r)
+{
+	return revoke_access(cl, NULL, r, edit_rekey);
+}
+
+/* The client stays, with a secret that nobody has, until the hosts have confirmed that. */
+int client_remove(struct cluster *cl, const struct client_request *r)
+{
+	return client_rekey(cl, r) ?: edit_record(&(struct edit){.cl = cl, .r = r}, edit_remove);
+}
+
+static bool listens_on_tcp(struct cluster *cl, const char *kind, const char *volume)
+{
+	json_auto_t *status = NULL;
+
+	(void)daemon_call(cl, kind, volume, "status", &status);
+	FOR_ITEMS (address, json_object_get(status, "listen"))
+		if (!strncmp(json_string_value(address) ?: "", "tcp:", 4))
+			return true;
+	return false;
+}
+
+static bool has_majority(const struct copies *c, uint32_t shard)
+{
+	unsigned here = 0;
+	uint8_t voters;
+	unsigned votes = copies_find_voters(c, shard, &voters);
+
+	for (unsigned k = 0; k < XBD_SLOTS; k++)
+		here += voters >> k & 1 && c->of[shard][k].here;
+	return here > votes / 2;
+}
+
+static int probe_nodes(struct cluster *cl, const char *volume)
+{
+	AUTO(meta_volume) v = {0};
+	AUTO(nodes) nodes = {0};
+	AUTO(copies) c = {0};
+	int err = volume_look_up(cl, volume, LOOK_UP_QUICK_MS, &v);
+
+	cl->awaits_once = true;
+	err = err ?: nodes_load(cl, &nodes) ?: copies_ask(&c, cl, &nodes, &v);
+	for (uint32_t i = 0; !err && i < v.nshards; i++)
+		if (!has_majority(&c, i))
+			err = cluster_fail(cl, -ENOTCONN,
+					   "this host reaches too few nodes of volume %s", volume);
+	return err;
+}
+
+int volume_probe(struct cluster *cl, const char *volume)
+{
+	struct xbd_conf conf = *cl->conf;
+	struct cluster own = {.conf = &conf};
+	int err;
+
+	/* A handover renames the control socket. */
+	if (!listens_on_tcp(cl, "standby", volume) && !listens_on_tcp(cl, "export", volume) &&
+	    !listens_on_tcp(cl, "standby", volume) && !service_publishes(cl, volume))
+		return cluster_fail(
+			cl, -ERR_NOT_EXPORTED,
+			"no portal, export or standby of this host offers volume %s over TCP",
+			volume);
+	conf.etcd.timeout_ms = (uint32_t)min_u64(conf.etcd.timeout_ms, PROBE_ETCD_MS);
+	err = probe_nodes(&own, volume);
+	cluster_close(&own);
+	return err ? cluster_fail(cl, err, "%s", own.why) : 0;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Volumes for clients outside the cluster: see proto/clients.md. */
+#ifndef XBD_OPS_CLIENTS_PUBLISH_H
+#define XBD_OPS_CLIENTS_PUBLISH_H
+
+#include "control/query/clients.h"
+
+/* The texts are valid, and NULL if they are not given. */
+struct client_request {
+	const char *name, *nqn, *addresses;
+	bool uses_nbd, uses_tls, lacks_secret;
+	bool is_shared; /* for volume_publish */
+	bool force;	/* a revocation does not wait for hosts that fail to confirm it */
+};
+
+/* Each returns once the portals obey it. */
+int volume_publish(struct cluster *cl, const char *volume, const struct client_request *r);
+int volume_unpublish(struct cluster *cl, const char *volume, const struct client_request *r);
+/* The options for access replace the stored ones, if any is given. */
+int client_rekey(struct cluster *cl, const struct client_request *r);
+int client_remove(struct cluster *cl, const struct client_request *r);
+
+/* Could this host serve the volume to a remote client now? It also works without etcd. */
+int volume_probe(struct cluster *cl, const char *volume);
+
+#endif

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * What the portal knows of clients and their volumes, and whom it admits. Pure. The catalog makes
+ * it:
+ *
+ *   {"host", "record": as in control/meta/clients.h, "current": the metadata has that record,
+ *    "volumes": {UUID: {"name", "rank", "standbys", "shared", "clients"}},
+ *    "portals": {HOST: its report}, "error"}
+ */
+#ifndef XBD_SERVICE_PUBLICATIONS_H
+#define XBD_SERVICE_PUBLICATIONS_H
+
+#include "control/meta/clients.h"
+#include "serve/frontend/nvme/discovery.h"
+
+#define publications_record(p) json_object_get(p, "record")
+
+/* key: "name" or "nqn". False: there is no such client. */
+bool publications_find_client(const json_t *p, const char *key, const char *value,
+			      struct meta_client *out);
+/* These return the entry in "volumes"; NULL = it is not published. */
+const json_t *publications_find_subsystem(const json_t *p, const char *nqn);
+const json_t *publications_find_volume(const json_t *p, const char *name);
+/* Its index among the standbys; -1 = this host is no path to it. */
+int publications_rank(const json_t *volume);
+
+/* For a worker, without "number": see admission.h. volume may be NULL. */
+json_t *publications_list_grants(const json_t *p, const json_t *volume);
+/*
+ * The client's discovery log, for free(); NULL = out of memory. local: the address that it has
+ * connected to. Of another host's addresses, it gets the one in the same subnet.
+ */
+struct nvme_port *publications_list_ports(const json_t *p, const struct meta_client *client,
+					  const struct sockaddr_storage *local, size_t *n);
+
+#endif

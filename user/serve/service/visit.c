@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "serve/service/visit.h"
+
+#include "base/guard.h"
+#include "sys/config/nets.h"
+
+#define RECORD_HEADER_BYTES  5u
+#define CONTROLLERS_PER_HOST 0x1000u
+#define CONTROLLER_RESERVED  0x11u /* IDs from 0xfff0 on are, and Linux takes 0 for none */
+
+_Static_assert(META_STANDBYS_MAX *CONTROLLERS_PER_HOST <= UINT16_MAX + 1, "IDs are disjoint");
+_Static_assert(META_SECRET_BYTES == NVME_SECRET_BYTES, "one secret");
+_Static_assert(META_SECRET_BYTES == NBD_TLS_KEY_BYTES, "as long as its keys");
+_Static_assert(NVME_BUFFER_BYTES >= NBD_TLS_IN_BYTES && NVME_BUFFER_BYTES >= NBD_TLS_OUT_BYTES,
+	       "TLS can borrow the queue's buffers");
+
+/* The first cause stays. Returns false. */
+static bool refuse(struct visit *v, const char *cause)
+{
+	v->refusal = v->refusal ?: cause;
+	return false;
+}
+
+static void refuse_mistake(struct visit *v, const char *cause)
+{
+	v->is_mistake = true;
+	refuse(v, cause);
+}
+
+static void identify_client(struct visit *v, const struct meta_client *c)
+{
+	struct nets allowed;
+
+	snprintf(v->admission.client, sizeof(v->admission.client), "%s", c->name);
+	v->admission.since = c->since;
+	if (*c->addresses &&
+	    GUARD(CLIENT_ADDRESS, nets_parse(c->addresses, &allowed, NULL, 0) ||
+					  !nets_have(&allowed, (const struct sockaddr *)&v->peer)))
+		refuse_mistake(v, "its address is not allowed");
+}
+
+static bool is_granted(const json_t *volume, const struct meta_client *c)
+{
+	return volume && !GUARD(CLIENT_GRANTED, meta_grant_find_client(volume, c->name) < 0);
+}
+
+static bool admit_to_volume(struct visit *v, const json_t *volume)
+{
+	int rank = publications_rank(volume);
+
+	if (rank < 0)
+		return refuse(v, "this host is no standby of the volume");
+	snprintf(v->volume, sizeof(v->volume), "%s", get_text(volume, "name"));
+	snprintf(v->uuid, sizeof(v->uuid), "%s", get_text(volume, "uuid"));
+	v->admission.is_shared = parcel_flag(volume, "shared");
+	v->controller = (uint16_t)((unsigned)rank * CONTROLLERS_PER_HOST + 1 +
+				   v->number % (CONTROLLERS_PER_HOST - CONTROLLER_RESERVED));
+	return true;
+}
+
+/* A grant whose volume has no record may only seem gone, as during a rebuild of the metadata. */
+static bool is_surely_gone(const json_t *p, const struct nvme_greeting *g, const char *client)
+{
+	const char *uuid = strrchr(g->subsystem, ':');
+	const json_t *grant =
+		meta_clients_find(publications_record(p), "grants", "volume", uuid ? uuid + 1 : "");
+
+	return !GUARD(REFUSAL_IS_CURRENT, !parcel_flag(p, "current")) &&
+	       meta_grant_find_client(grant, client) < 0;
+}
+
+static void judge_connect(struct visit *v, const json_t *p)
+{
+	struct nvme_greeting *g = &v->greeting;
+	const json_t *volume = publications_find_subsystem(p, g->subsystem);
+	bool discovers = !strcmp(g->subsystem, NVME_DISCOVERY_NQN) && !v->queue.id;
+	struct meta_client c;
+	bool is_known = publications_find_client(p, "nqn", g->host, &c);
+	bool is_final = false;
+
+	if (is_known)
+		identify_client(v, &c);
+	if (!is_known || (!discovers && !is_granted(volume, &c))) {
+		is_final = !v->refusal && is_surely_gone(p, g, c.name);
+		refuse(v, is_known ? "the volume is not published to it"
+				   : "its NQN is that of no client");
+	} else if (!discovers && GUARD(CLIENT_USES_TLS, c.uses_tls)) {
+		refuse_mistake(v, "it must use TLS");
+	} else if (!v->refusal && (discovers || admit_to_volume(v, volume))) {
+		v->is_challenged = true;
+		nvme_greeting_admit(g, &v->queue, v->controller ?: 1,
+				    c.has_secret ? c.secret : NULL, v->challenge);
+	}
+	if (v->refusal)
+		nvme_greeting_refuse(g, &v->queue, v->refusal, is_final);
+}
+
+static void run_discovery(struct visit *v, const json_t *p)
+{
+	struct meta_client c;
+	size_t n;
+
+	if (!publications_find_client(p, "name", v->admission.client, &c) ||
+	    c.since != v->admission.since) {
+		nvme_queue_fail(&v->queue, "its access was revoked");
+		return;
+	}
+	if (!v->ports) {
+		v->ports = publications_list_ports(p, &c, &v->local, &n);
+		nvme_discovery_start(&v->discovery, &v->greeting, v->ports, n);
+	}
+	(void)nvme_admin_run(&v->discovery.admin, &v->queue);
+}
+
+enum visit_step visit_run_nvme(struct visit *v, const json_t *publications)
+{
+	struct nvme_greeting *g = &v->greeting;
+	struct nvme_queue *q = &v->queue;
+
+	nvme_greeting_run(g, q);
+	if (g->state == NVME_AWAITS_VERDICT && !q->fault) {
+		judge_connect(v, publications);
+		nvme_greeting_run(g, q);
+	}
+	v->is_mistake |= v->is_challenged && g->refusal;
+	refuse(v, g->refusal ?: q->fault);
+	if (q->fault || g->state != NVME_GREETED)
+		return q->fault ? VISIT_ENDED : VISIT_WAITS;
+	if (!*v->volume)
+		run_discovery(v, publications);
+	else if (q->in_head != q->in_tail) /* the worker would not get them */
+		nvme_queue_fail(q, "it has sent commands before it was admitted");
+	refuse(v, q->fault);
+	return q->fault ? VISIT_ENDED : *v->volume ? VISIT_ADMITTED : VISIT_DISCOVERS;
+}
+
+struct key_search {
+	struct visit *visit;
+	const json_t *publications;
+	bool is_nbd;
+};
+
+/* "CLIENT+VOLUME" for NBD, and "NVMe1R01 HOST SUBSYSTEM DIGEST" for NVMe. */
+static const uint8_t *find_key(void *ctx, const char *identity)
+{
+	const struct key_search *s = ctx;
+	const json_t *p = s->publications, *volume;
+	char client[NVME_NQN_BYTES], target[NVME_NQN_BYTES];
+	struct visit *v = s->visit;
+	struct meta_client c;
+
+	if (v->admission.uses_tls || v->refusal) /* only the first identity counts */
+		return NULL;
+	if (sscanf(identity, s->is_nbd ? "%223[^+]+%223s" : "NVMe1R01 %223s %223s", client,
+		   target) != 2 ||
+	    !publications_find_client(p, s->is_nbd ? "name" : "nqn", client, &c) ||
+	    !(s->is_nbd ? c.uses_nbd : c.uses_tls)) {
+		refuse(v, "its TLS identity is that of no client");
+		return NULL;
+	}
+	volume = s->is_nbd ? publications_find_volume(p, target)
+			   : publications_find_subsystem(p, target);
+	identify_client(v, &c);
+	if (!is_granted(volume, &c))
+		refuse(v, "the volume is not published to it");
+	if (v->refusal || !admit_to_volume(v, volume))
+		return NULL;
+	snprintf(v->greeting.host, sizeof(v->greeting.host), "%s", c.nqn);
+	v->greeting.controller = v->controller;
+	v->admission.uses_tls =
+		meta_client_derive_key(&c, s->is_nbd ? NULL : target, v->admission.key);
+	return v->admission.uses_tls ? v->admission.key : NULL;
+}
+
+enum visit_step visit_check_hello(struct visit *v, const json_t *publications, bool is_nbd,
+				  size_t len)
+{
+	struct nbd_tls tls = {.in = v->queue.in, .out = v->queue.out};
+	struct key_search search = {v, publications, is_nbd};
+	uint32_t record_len = RECORD_HEADER_BYTES + (uint32_t)(tls.in[3] << 8 | tls.in[4]);
+
+	if (len && tls.in[0] != VISIT_TLS_RECORD) {
+		refuse(v, "it does not speak TLS");
+		return VISIT_ENDED;
+	}
+	if (len < RECORD_HEADER_BYTES || len < record_len)
+		return VISIT_WAITS;
+	if (nbd_tls_check_hello(&tls, record_len, &(struct nbd_key_finder){find_key, &search}))
+		return VISIT_ADMITTED;
+	if (v->admission.uses_tls)
+		refuse_mistake(v, "its TLS key is wrong");
+	refuse(v, "it offers no pre-shared key for TLS 1.3");
+	return VISIT_ENDED;
+}
+
+void visit_free(struct visit *v)
+{
+	free(v->ports);
+	v->ports = NULL;
+}

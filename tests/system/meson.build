@@ -3,6 +3,8 @@
 
 system_env = ['XBD_BUILD=' + meson.project_build_root()]
 
+nvme_steps = ['xfs', 'reboot', 'single_faults', 'outages', 'power_cuts', 'upgrade', 'new_standby', 'late_write']
+
 # tier, timeout in seconds, needs, name; then the script, if it has another name, and its arguments
 system_tests = [
     ['default', 400, ['packages', 'server'], 'a_database_outlives_upgrade_reboot_and_power_cut_6.12_ublk_export',
@@ -23,6 +25,12 @@ system_tests = [
         'a_device_follows_the_export_service', ['6.12']],
     ['full', 400, ['packages', 'server'], 'a_device_follows_the_export_service_6.1',
         'a_device_follows_the_export_service', ['6.1']],
+    ['default', 1000, ['packages'], 'nvme_clients_outlive_a_server',
+        'nvme_clients_outlive_faults', ['6.12', 'device', 'owner_loses_power']],
+    ['full', 1600, ['alone', 'packages'], 'nvme_clients_outlive_faults_6.12',
+        'nvme_clients_outlive_faults', ['6.12', nvme_steps, 'rekey', 'tls', 'reboot']],
+    ['full', 1600, ['alone', 'packages'], 'nvme_clients_outlive_faults_6.1',
+        'nvme_clients_outlive_faults', ['6.1', nvme_steps, 'device']],
     ['full', 2500, ['packages', 'releases', 'server'], 'igb_links_stay_up'],
     ['full', 300, ['packages'], 'csi_exports_run_only_where_attached'],
     ['full', 1900, ['alone', 'packages'], 'volumes_follow_their_pods'],
@@ -266,6 +274,7 @@ system_tests = [
     ['default', 300, [], 'a_worker_shares_the_network'],
     ['full', 300, ['releases'], 'what_was_released_keeps_working', 'what_was_released_keeps_working', ['59fb146']],
     ['full', 300, ['releases'], 'what_74a02f9_released_keeps_working', 'what_was_released_keeps_working', ['74a02f9']],
+    ['default', 300, ['releases'], 'f5114b38_keeps_clients', 'releases_keep_clients', ['f5114b38']],
     ['default', 300, ['releases'], 'released_commands_and_files_remain'],
     ['full', 300, ['releases'], 'released_stores_share_a_machine'],
     ['default', 300, ['releases'], 'released_etcd_keys_and_backups_keep_working',

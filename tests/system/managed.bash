@@ -11,9 +11,9 @@ trap 'machines_end $?' EXIT
 disk=/dev/nvme0n1p4
 pki=/etc/xbd/cluster
 token=
-mapfile -t readme_lines < <(document_block README.md 'Three real machines' 1)
+mapfile -t readme_lines < <(for n in 1 2; do document_block user/doc/getting-started.md 'Without SSH' $n; done)
 create_line=$(document_block README.md 'Three real machines' 2)
-[ ${#readme_lines[@]} = 3 ] || fail "README has other commands than this test knows"
+[ ${#readme_lines[@]} = 3 ] || fail "the manual has other commands than this test knows"
 
 # on MACHINE LINE: it must succeed; the output is in $tmp/said.
 on() {
@@ -87,7 +87,7 @@ invite() {
 	take_token
 }
 
-# README's lines, on the servers 1 to 3.
+# The manual's lines, on the servers 1 to 3.
 follow_readme() {
 	on 1 "${readme_lines[1]}"
 	take_token

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# shellcheck shell=bash disable=SC2154 # scripts/deploy sets the options
+# The hosts of scripts/deploy: how they are reached, what they report, and their packages.
+
+CLOCK_SKEW_S=5 # as xbd cluster join allows
+hosts=()
+declare -A disks=() staging=()
+
+# add_host HOST[:DISK,...]
+add_host() {
+	local host=$1 list=''
+	[[ ! $1 =~ ^(.+):(/.*|witness)$ ]] || host=${BASH_REMATCH[1]} list=${BASH_REMATCH[2]}
+	host=${host//[][]/}
+	[[ $host =~ ^([A-Za-z0-9_.-]+@)?([A-Za-z0-9_][A-Za-z0-9_.-]*|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*)$ ]] ||
+		usage_error "$1: expected HOST or HOST:DISK, with the disk's whole path, such as host1:/dev/nvme0n1"
+	[[ $list =~ ^(witness|/[^,[:space:]]+(,/[^,[:space:]]+)*)?$ ]] ||
+		usage_error "$1: expected the whole paths of disks, separated by commas"
+	if [ -z "${disks[$host]+set}" ]; then
+		hosts+=("$host")
+	elif [[ -z $list || -z ${disks[$host]} || "$list ${disks[$host]}" = *witness* ]]; then
+		usage_error "$host is named twice"
+	fi
+	disks[$host]+=${disks[$host]:+,}$list
+}
+
+# on HOST COMMAND...: as root. One connection serves all commands, so a password is asked for once.
+on() {
+	local host=$1 words=()
+	[[ $host = *@* ]] || host=root@$host
+	[[ $host = root@* ]] || words=(sudo -n)
+	words+=(env LC_ALL=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin "${@:2}")
+	"${ssh[@]}" -o ConnectTimeout=10 -o ServerAliveInterval=15 -o ControlMaster=auto -o ControlPersist=600 \
+		-o ControlPath="$work/ssh-%C" -- "$host" "$(printf "'%s' " "${words[@]//\'/\'\\\'\'}")"
+}
+
+clean_up_hosts() {
+	local host socket
+	for host in "${!staging[@]}"; do
+		on "$host" rm -rf "${staging[$host]}" </dev/null || true
+	done
+	for socket in "$work"/ssh-*; do
+		[ ! -S "$socket" ] || "${ssh[@]}" -o ControlPath="$socket" -O exit any 2>/dev/null || true
+	done
+}
+
+# fact HOST KEY: the values that inspect.sh has printed.
+fact() {
+	sed -n "s/^$2=//p" "$work/facts-$1"
+}
+
+unfit() {
+	say "$1: $2"
+	problems=$((problems + 1))
+}
+
+stop_if_unfit() {
+	[ "$problems" = 0 ] || die "nothing was changed"
+}
+
+# The time is the host's lead over this machine.
+inspect() {
+	local list=${disks[$1]#witness}
+	# shellcheck disable=SC2086 # paths have no blanks
+	if on "$1" sh -s -- "$network" "$bytes" "$force" ${list//,/ } <"$tree/scripts/deploy.d/inspect.sh" >"$work/facts-$1" &&
+		[ -n "$(fact "$1" time)" ]; then
+		echo "lead=$(($(fact "$1" time) - EPOCHSECONDS))" >>"$work/facts-$1"
+	else
+		echo 'problem=cannot run commands there as root by SSH' >"$work/facts-$1"
+	fi
+}
+
+# compare HOST OTHER
+compare() {
+	local lead=$(($(fact "$1" lead) - $(fact "$2" lead)))
+	[ "$(fact "$1" name)" != "$(fact "$2" name)" ] ||
+		unfit "$1" "$2 has the same host name, $(fact "$1" name): name each machine once, and give each its own name"
+	((${lead#-} <= CLOCK_SKEW_S)) || unfit "$1" "its clock is ${lead#-} s from that of $2: synchronize them, as with chrony"
+	[[ -z $(fact "$1" cluster) || -z $(fact "$2" cluster) || $(fact "$1" cluster) = $(fact "$2" cluster) ]] ||
+		unfit "$1" "it belongs to another cluster than $2"
+}
+
+check_hosts() {
+	local host other line reached=() clusters='' system
+	problems=0
+	# shellcheck source=/dev/null
+	system=$(. "${XBD_OS_RELEASE:-/etc/os-release}" && echo "${ID:-} ${VERSION_ID:-}")
+	for host in "${hosts[@]}"; do
+		inspect "$host"
+		while read -r line; do
+			unfit "$host" "$line"
+		done < <(fact "$host" problem)
+		[ -n "$(fact "$host" time)" ] || continue
+		[[ -n $packages || $(fact "$host" system) = "$system" ]] ||
+			unfit "$host" "it runs $(fact "$host" system), and this machine builds packages for $system: deploy from such a machine"
+		for other in "${reached[@]}"; do
+			compare "$host" "$other"
+		done
+		reached+=("$host")
+		clusters+=$(fact "$host" cluster)
+	done
+	for host in "${reached[@]}"; do
+		[[ -n $clusters || -z $(fact "$host" store) ]] ||
+			unfit "$host" "$(fact "$host" store | xargs) has an xbd store: name a host of its cluster too, or see \"xbd cluster init --adopt\""
+	done
+	stop_if_unfit
+}
+
+# Those of a server, and all others of xbd that the host has.
+list_packages() {
+	local name
+	for name in $({ printf '%s\n' xbd xbd-node xbd-cluster && fact "$1" package; } | sort -u); do
+		basename "$packages/${name}"_*.deb
+	done
+}
+
+# run_apt HOST ARGUMENT...: its output is shown only if it fails.
+run_apt() {
+	on "$1" env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -qy -o DPkg::Lock::Timeout=120 \
+		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "${@:2}" </dev/null >"$work/apt" 2>&1
+}
+
+# install_with HOST OPTION...
+install_with() {
+	local files
+	mapfile -t files < <(list_packages "$1")
+	run_apt "$1" install --no-remove "${@:2}" "${files[@]/#/${staging[$1]}/}"
+}
+
+# A tree with uncommitted changes has the version of its last commit, so the contents decide.
+is_current() {
+	local file
+	[ "$(fact "$1" version)" = "$version" ] || return 1
+	for file in $(list_packages "$1"); do
+		dpkg-deb --info "$packages/$file" md5sums >"$work/sums" 2>/dev/null || true
+		on "$1" dpkg-query --control-show "${file%%_*}" md5sums </dev/null 2>/dev/null | cmp -s - "$work/sums" || return 1
+	done
+}
+
+check_packages() {
+	local host
+	for host in "${hosts[@]}"; do
+		if [ "$(fact "$host" architecture)" != "$architecture" ]; then
+			unfit "$host" "it is $(fact "$host" architecture), and the packages are for $architecture"
+		elif dpkg --compare-versions "$(fact "$host" version)" gt "$version"; then
+			unfit "$host" "it has the later version $(fact "$host" version): see \"Downgrading\" in xbd(7)"
+		elif ! is_current "$host"; then
+			staging[$host]=$(on "$host" mktemp -d /var/tmp/xbd-deploy.XXXXXX </dev/null)
+			list_packages "$host" | tar -C "$packages" -c -T - | on "$host" tar -C "${staging[$host]}" -x --no-same-owner
+			install_with "$host" --reinstall --simulate ||
+				{ run_apt "$host" update && install_with "$host" --reinstall --simulate; } ||
+				unfit "$host" "apt cannot install the packages: $(tail -n 8 "$work/apt")"
+		fi
+	done
+	stop_if_unfit
+}
+
+# Outdated package lists name files that the mirror no longer has.
+install_packages() {
+	[ -n "${staging[$1]:-}" ] || return 0
+	step "$1 installs the packages"
+	install_with "$1" --reinstall || { run_apt "$1" update && install_with "$1" --reinstall; } || {
+		tail -n 20 "$work/apt" >&2
+		return 1
+	}
+}

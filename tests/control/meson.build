@@ -61,7 +61,7 @@ endforeach
 test('control plane simulator, mirror', by_length,
     args: [control_sim, '--with', 'mirror', '--seeds', '80|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
 
-foreach name : ['clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
+foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
         'older', 'owners', 'rename', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness']
     test('control plane scenarios, ' + name, by_length,

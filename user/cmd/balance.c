@@ -309,6 +309,7 @@ int cmd_volume_set(struct cli *c)
 				.bandwidth = cmd_opt_size(&c->line, "max-bandwidth", UINT64_MAX),
 				.burst_s = (uint32_t)cmd_opt_number(&c->line, "burst", UINT32_MAX)};
 	const char *label = cmd_opt(&c->line, "label"), *node = cmd_opt(&c->line, "witness");
+	const char *class = cmd_opt(&c->line, "class");
 	char witness[XBD_NAME_MAX + 1] = "";
 
 	if (check_witness_option(c, count) || check_label(c, label))
@@ -317,9 +318,9 @@ int cmd_volume_set(struct cli *c)
 		return cli_usage(c,
 				 "--limit caps the copying for --replicas; to limit clients, use "
 				 "--max-iops or --max-bandwidth");
-	if (!count && !has_limits && !label && !node)
+	if (!count && !has_limits && !label && !node && !class)
 		return cli_usage(c, "specify --replicas, --witness, --max-iops, --max-bandwidth, "
-				    "--burst or --label");
+				    "--burst, --class or --label");
 	if (bandwidth && l.bandwidth &&
 	    (l.bandwidth < RATE_BANDWIDTH_MIN || l.bandwidth > RATE_BANDWIDTH_MAX))
 		return cli_usage(c, "--max-bandwidth: must be 128K to 1T bytes per second, such as "
@@ -329,6 +330,11 @@ int cmd_volume_set(struct cli *c)
 	if (count && node && strcmp(node, WITNESS_DECLINED) &&
 	    cli_result(c, witness_check_name(&c->cluster, name, node)))
 		return CMD_FAILED;
+	if (class && cli_result(c, volume_set_class(&c->cluster, name, class)))
+		return CMD_FAILED;
+	if (class)
+		cli_print(c, "volume %s: class %s; the manager or \"xbd rebalance\" moves it\n",
+			  name, class);
 	if (count && cli_result(c, replicas_set_count(&c->cluster, name, count, &old)))
 		return CMD_FAILED;
 	if (has_limits && cli_result(c, volume_set_limits(&c->cluster, name, &l)))
@@ -337,8 +343,9 @@ int cmd_volume_set(struct cli *c)
 		cli_print(c, "volume %s: limits: %s\n", name, LIMITS_TEXT(&l));
 	if ((label && set_label(c, name, label)) || await_layout(c, name, count, old, witness))
 		return CMD_FAILED;
-	return cli_pack(c, "{s:s, s:s*, s:o*, s:o*, s:o*}", "name", name, "witness",
-			*witness ? witness : NULL, "limits", has_limits ? limits_json(&l) : NULL,
-			"replicas", count ? json_integer(count) : NULL, "old_replicas",
+	return cli_pack(c, "{s:s, s:s*, s:s*, s:o*, s:o*, s:o*}", "name", name, "class", class,
+			"witness", *witness ? witness : NULL, "limits",
+			has_limits ? limits_json(&l) : NULL, "replicas",
+			count ? json_integer(count) : NULL, "old_replicas",
 			count ? json_integer(old) : NULL);
 }

@@ -41,6 +41,7 @@ static int read_newcomer(struct cli *c, unsigned first_disk, struct newcomer *n)
 		.replace = cmd_opt(&c->line, "replace"),
 		.any_mtu = cmd_opt(&c->line, "any-mtu"),
 		.adopts = cmd_opt(&c->line, "adopt"),
+		.class = cmd_opt(&c->line, "class"),
 		.backup = cmd_opt(&c->line, "backup"),
 	};
 	if (n->backup && !n->adopts)

@@ -4,6 +4,7 @@
 #include "control/query/view.h"
 #include "cmd/cli.h"
 #include "engine/placement/capacity.h"
+#include "ops/volume/class.h"
 
 /* In bytes; -1 = unknown. */
 struct space {
@@ -44,7 +45,7 @@ static void list_nodes(struct cli *c, const struct cluster_view *w, json_t *resu
 		}
 		total.provisioned += s.provisioned;
 		o = list_space(table, n->name, &s);
-		PACK_INTO(o, "{s:b}", "drained", n->drained);
+		PACK_INTO(o, "{s:b, s:s}", "drained", n->drained, "class", n->class);
 		json_array_append_new(list, o);
 	}
 	PACK_INTO(result, "{s:o, s:o}", "total", list_space(table, NULL, &total), "nodes", list);
@@ -102,9 +103,10 @@ static int restrict_stores(struct cluster *cl, struct cluster_view *w, const cha
 	return 0;
 }
 
-static json_t *list_usable(struct cli *c, const struct cluster_view *w, struct place_room *stores)
+/* By number of replicas. class: "" = all nodes. */
+static json_t *list_usable(const struct cluster_view *w, const char *class,
+			   struct place_room *stores)
 {
-	struct out *table = OUT_NEW(">REPLICAS", ">USABLE");
 	json_t *list = json_array();
 	uint32_t count = 0, eligible = 0;
 
@@ -112,7 +114,8 @@ static json_t *list_usable(struct cli *c, const struct cluster_view *w, struct p
 		const struct node_live *live = &w->nodes.live[i];
 		uint64_t blocks = live->info.flags & XBD_INFO_NOSPACE ? 0 : live->free;
 
-		if (w->nodes.node[i].witness || w->stores[i].closed)
+		if (w->nodes.node[i].witness || w->stores[i].closed ||
+		    !class_admits(class, &w->nodes.node[i]))
 			continue;
 		eligible++;
 		if (node_works(live))
@@ -122,15 +125,46 @@ static json_t *list_usable(struct cli *c, const struct cluster_view *w, struct p
 	for (uint32_t n = 1; n <= XBD_REPLICAS_MAX; n++) {
 		/* Volumes are still written with a majority, or with half and a witness. */
 		bool needs_absent = n > count && n <= eligible && 2 * count >= n;
-		json_int_t bytes =
-			BYTES(place_count_usable(stores, count, needs_absent ? count : n));
 
-		PACK_ITEM(list, "{s:i, s:I}", "replicas", (int)n, "free", bytes);
-		OUT_ROW(table, NUMBER(n), SIZE_CELL(bytes));
+		PACK_ITEM(list, "{s:i, s:I}", "replicas", (int)n, "free",
+			  BYTES(place_count_usable(stores, count, needs_absent ? count : n)));
+	}
+	return list;
+}
+
+static void add_usable_rows(struct out *table, const json_t *usable, const char *class)
+{
+	for (size_t i = 0; i < json_array_size(usable); i++)
+		OUT_ROW(table, NUMBER(i + 1),
+			SIZE_CELL(json_integer_value(
+				json_object_get(json_array_get(usable, i), "free"))),
+			class);
+}
+
+static void add_usable(struct cli *c, const struct cluster_view *w, struct place_room *stores,
+		       json_t *result)
+{
+	json_t *classes = json_object(), *usable;
+	char chosen[XBD_NAME_MAX + 1];
+	const char *class;
+	struct out *table;
+	bool has_several;
+
+	class_copy(chosen, cmd_opt(&c->line, "class") ?: "");
+	for (const struct meta_node *n = w->nodes.node; n < w->nodes.node + w->nodes.n; n++)
+		if (*n->class && !json_object_get(classes, n->class))
+			json_object_set_new(classes, n->class, list_usable(w, n->class, stores));
+	has_several = json_object_size(classes) > 1 && !*chosen;
+	table = OUT_NEW(">REPLICAS", ">USABLE", has_several ? "CLASS" : NULL);
+	PACK_INTO(result, "{s:o, s:o}", "usable", usable = list_usable(w, chosen, stores),
+		  "classes", classes);
+	add_usable_rows(table, usable, CLASS_NONE);
+	json_object_foreach(has_several ? classes : NULL, class, usable)
+	{
+		add_usable_rows(table, usable, class);
 	}
 	cli_print(c, "\n");
 	cli_table(c, table);
-	return list;
 }
 
 /* Null if the cluster's record cannot be read, as before its first node. */
@@ -159,7 +193,7 @@ int cmd_df(struct cli *c)
 
 		list_nodes(c, &w, result);
 		json_object_set_new(result, "volumes", list_volumes(c, &w));
-		json_object_set_new(result, "usable", list_usable(c, &w, stores));
+		add_usable(c, &w, stores, result);
 		json_object_set_new(result, "cluster", cluster_json(c));
 		err = cli_json(c, result);
 	}

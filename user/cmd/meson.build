@@ -24,7 +24,7 @@ foreach name : [
     'volume-publish', 'volume-unpublish', 'volume-probe', 'client-list', 'client-rekey', 'client-remove',
     'events', 'notify-test', 'notify-send',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
-    'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
+    'node-join', 'node-set', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
     man_texts += files('man/commands' / name + '.txt')
     foreach page : ['xbd-' + name + '.1', 'xbd-' + name.split('-')[0] + '.1']
         if page not in man_pages

@@ -18,10 +18,10 @@
 
 static json_t *node_json(const struct meta_node *n)
 {
-	return json_pack("{s:s, s:s, s:s, s:s, s:b, s:I, s:s, s:s, s:s}", "name", n->name,
+	return json_pack("{s:s, s:s, s:s, s:s, s:b, s:I, s:s, s:s, s:s, s:s}", "name", n->name,
 			 "address", n->addr, "more_addresses", n->more, "store",
 			 UUID_TEXT(&n->store), "witness", n->witness, "size", BYTES(n->blocks),
-			 "host", n->host, "rack", n->rack, "zone", n->zone);
+			 "host", n->host, "rack", n->rack, "zone", n->zone, "class", n->class);
 }
 
 int cmd_node_add(struct cli *c)
@@ -51,7 +51,7 @@ int cmd_node_add(struct cli *c)
 static int list_nodes(struct cli *c, const struct survey *s, const struct meta_volume *v, size_t nv)
 {
 	struct out *table = OUT_NEW("NAME", "STATE", "ADDRESS", ">SIZE", ">FREE", ">SHARDS",
-				    "WITNESS", "STORE");
+				    "WITNESS", "STORE", "CLASS");
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < s->nodes.n; i++) {
@@ -67,7 +67,7 @@ static int list_nodes(struct cli *c, const struct survey *s, const struct meta_v
 		json_array_append_new(list, o);
 		OUT_ROW(table, n->name, state, ADDRESSES_TEXT(n->addr, n->more),
 			SIZE_CELL(BYTES(n->blocks)), live->answers ? SIZE_CELL(room) : "",
-			NUMBER(shards), n->witness ? "yes" : "no", UUID_TEXT(&n->store));
+			NUMBER(shards), n->witness ? "yes" : "no", UUID_TEXT(&n->store), n->class);
 	}
 	cli_table(c, table);
 	if (!s->nodes.n)
@@ -148,6 +148,16 @@ int cmd_node_info(struct cli *c)
 		return cli_json(c, info_json(&n, &info));
 	info_text(&n, &info);
 	return CMD_OK;
+}
+
+int cmd_node_set(struct cli *c)
+{
+	const char *name = c->line.arg[0], *class = cmd_opt(&c->line, "class");
+
+	if (cli_open(c) || cli_result(c, node_set_class(&c->cluster, name, class)))
+		return CMD_FAILED;
+	cli_print(c, "node %s: class %s\n", name, class);
+	return cli_pack(c, "{s:s, s:s}", "name", name, "class", class);
 }
 
 int cmd_node_remove(struct cli *c)

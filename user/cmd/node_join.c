@@ -20,6 +20,7 @@ int cmd_node_join(struct cli *c)
 			  .quick = cmd_opt(&c->line, "quick")},
 		.name = cmd_opt(&c->line, "name"),
 		.listen = cmd_opt(&c->line, "listen"),
+		.class = cmd_opt(&c->line, "class"),
 		.replaces = cmd_opt(&c->line, "replaces"),
 	};
 	unsigned stores = (unsigned)cmd_opt_number(&c->line, "stores", 0);

@@ -45,6 +45,7 @@ static const struct cmd_opt opts_node_join[] = {
 	OPTION("stores", "N", OPT_NUMBER,
 	       "divide the disk among so many nodes, each with a core; they count as one disk",
 	       .min = 2, .max = 16),
+	OPT_DISK_CLASS,
 	OPTION("replaces", "NODE", OPT_NAME,
 	       "take the name and address of this node, whose disk is dead"),
 	FLAG("force", "overwrite existing data, including an existing store"),
@@ -112,6 +113,12 @@ static const struct cmd_opt opts_node_add[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_node_set[] = {
+	OPTION("class", "NAME", OPT_NAME, "class of its disk, such as ssd, or none",
+	       .required = true),
+	{NULL},
+};
+
 static const struct cmd_opt opts_node_drain[] = {
 	FLAG("dry-run", "show the planned moves without executing them"),
 	OPT_LIMIT,
@@ -152,6 +159,7 @@ static const struct cmd_opt opts_volume_set[] = {
 	OPTION("burst", "SECONDS", OPT_SECONDS,
 	       "seconds of unused rate that clients can save and use at once; default: 0",
 	       .max = RATE_BURST_MAX_S),
+	OPTION("class", "NAME", OPT_NAME, "class of the disks that hold it, or none"),
 	OPTION("label", "TEXT", OPT_TEXT, "what uses the volume, for status and metrics; - = none"),
 	{NULL},
 };
@@ -185,6 +193,8 @@ static const struct cmd_opt opts_volume_create[] = {
 	OPTION("nodes", "NODE,...", OPT_TEXT,
 	       "place replicas only on these nodes, given by name or address; unregistered nodes "
 	       "are added to the cluster"),
+	OPTION("class", "NAME", OPT_NAME,
+	       "class of the disks that hold it, or none; default: ssd if that has enough hosts"),
 	FLAG("export", "export the volume on this host, now and at every boot"),
 	OPTION("standbys", "HOST,...", OPT_TEXT,
 	       "serve the volume by standbys on these hosts of a managed cluster, now and at every "
@@ -207,6 +217,7 @@ static const struct cmd_opt opts_volume_create[] = {
 
 static const struct cmd_opt opts_df[] = {
 	OPTION("nodes", "NODE,...", OPT_TEXT, "count only these nodes as usable space"),
+	OPTION("class", "NAME", OPT_NAME, "count only the nodes of this class"),
 	{NULL},
 };
 
@@ -228,6 +239,7 @@ static const struct cmd_opt opts_volume_clone[] = {
 	OPTION("shard-size", "SIZE", OPT_SIZE,
 	       "unit of placement, a multiple of 128M up to 64G; default: as the parent"),
 	OPTION("nodes", "NODE,...", OPT_TEXT, "place replicas only on these nodes"),
+	OPTION("class", "NAME", OPT_NAME, "class of its disks, or none; default: as the parent"),
 	FLAG("export", "export the volume on this host, now and at every boot"),
 	OPTS_QUORUM,
 	FLAG("reserve", "reserve the clone's size in the stores, as for a volume that is not thin"),

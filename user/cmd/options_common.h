@@ -58,13 +58,16 @@
 	OPTION("rack", "NAME", OPT_LABEL,                                                          \
 	       "the host's rack, over which replicas and voters are spread"),                      \
 		OPTION("zone", "NAME", OPT_LABEL, "the host's zone, such as a room or a building")
+#define OPT_DISK_CLASS                                                                             \
+	OPTION("class", "NAME", OPT_NAME,                                                          \
+	       "class of the disk, such as nvme; default in a managed cluster: ssd or hdd")
 #define OPT_ALSO                                                                                   \
 	OPTION("also", "OLD=NEW,...", OPT_TEXT,                                                    \
 	       "further addresses of this host's nodes that have changed")
 #define OPTS_NEWCOMER                                                                              \
 	OPTION("size", "SIZE", OPT_SIZE,                                                           \
 	       "create each DISK that does not exist as a file of this size"),                     \
-		OPT_QUICK, OPTS_PLACE,                                                             \
+		OPT_QUICK, OPTS_PLACE, OPT_DISK_CLASS,                                             \
 		FLAG("force", "overwrite existing data, except the stores of this cluster")
 
 #endif

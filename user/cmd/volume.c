@@ -81,7 +81,7 @@ static json_t *volume_json(const struct meta_volume *v)
 	for (uint32_t i = 0; i < v->nshards; i++)
 		json_array_append_new(shards, shard_json(v, i));
 	return json_pack("{s:s, s:s, s:I, s:I, s:s, s:I, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:b, "
-			 "s:o, s:b}",
+			 "s:o, s:b, s:s}",
 			 "name", v->name, "uuid", UUID_TEXT(&v->uuid), "size",
 			 (json_int_t)size_without_padding(&v->uuid, v->size), "replicas",
 			 (json_int_t)v->replicas, "mode", rec_mode_text(&rec), "min_copies",
@@ -91,7 +91,7 @@ static json_t *volume_json(const struct meta_volume *v)
 			 shards, "standbys", standbys_json(&v->standbys), "limits",
 			 limits_json(&v->limits), "encrypted", v->encrypted, "sector_size",
 			 sector_size ? json_integer(sector_size) : json_null(), "lacked_space",
-			 v->lacked_space);
+			 v->lacked_space, "class", v->class);
 }
 
 /* All volumes, in which a clone's parent has its current name. */
@@ -306,6 +306,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 	printf("mode        %s, a write needs at least %u cop%s\n", rec_mode_text(&rec),
 	       rec_least_acks(&rec), PLURAL_OF(rec_least_acks(&rec), "y", "ies"));
 	printf("witness     %s\n", v->witness.node[0] ? v->witness.node : "-");
+	if (*v->class)
+		printf("class       %s\n", v->class);
 	if (v->standbys.n)
 		printf("standbys    %s\n", STANDBYS_TEXT(&v->standbys));
 	if (rate_limits_are_set(&v->limits))

@@ -57,6 +57,7 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 		.min_copies = (uint32_t)cmd_opt_number(line, "min-copies", 0),
 		.mode = cmd_opt(line, "mode"),
 		.nodes = cmd_opt(line, "nodes"),
+		.class = cmd_opt(line, "class"),
 		.witness = cmd_opt(line, "witness"),
 		.thin = cmd_opt(line, "thin"),
 		.reserves = cmd_opt(line, "reserve"),

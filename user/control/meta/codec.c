@@ -139,6 +139,8 @@ static void add_place(json_t *o, const struct meta_node *n)
 		json_object_set_new(o, "rack", json_string(n->rack));
 	if (n->zone[0])
 		json_object_set_new(o, "zone", json_string(n->zone));
+	if (n->class[0])
+		json_object_set_new(o, "class", json_string(n->class));
 	if (n->drained)
 		json_object_set_new(o, "drained", json_true());
 }
@@ -159,6 +161,13 @@ static bool copy_name(char out[XBD_NAME_MAX + 1], const char *name)
 		return false;
 	memcpy(out, name, strlen(name) + 1);
 	return true;
+}
+
+static bool take_class(char out[XBD_NAME_MAX + 1], const json_t *record)
+{
+	const json_t *class = json_object_get(record, "class");
+
+	return !class || copy_name(out, json_string_value(class) ?: "");
 }
 
 static bool take_place(struct meta_node *n, const char *machine, const char *host, const char *rack,
@@ -186,7 +195,7 @@ static const char *node_parse(json_t *o, void *out, json_error_t *e)
 		return e->text;
 	if (!copy_name(n->name, name) || xbd_uuid_parse(store, &n->store) || blocks < 0 ||
 	    strlen(addr) >= sizeof(n->addr) || text_addr(addr, 0, &ss, NULL, NULL, 0) ||
-	    !take_place(n, machine, host, rack, zone))
+	    !take_place(n, machine, host, rack, zone) || !take_class(n->class, o))
 		return OUT_OF_RANGE;
 	memcpy(n->addr, addr, strlen(addr) + 1);
 	n->witness = witness;
@@ -233,6 +242,8 @@ static json_t *add_mode(json_t *o, const struct meta_volume *v)
 		json_object_set_new(o, "thin", json_true());
 	if (v->lacked_space)
 		json_object_set_new(o, "lacked_space", json_true());
+	if (v->class[0])
+		json_object_set_new(o, "class", json_string(v->class));
 	if (v->has_book)
 		json_object_set_new(o, "book", json_true());
 	if (v->encrypted)
@@ -446,7 +457,7 @@ static const char *volume_parse(json_t *o, void *out, json_error_t *e)
 			&f.encrypted, "schedules", &f.schedules, "origin", &f.origin,
 			"lacked_space", &f.lacked_space))
 		return "keys are missing or of the wrong type";
-	bad = volume_check(&f, v);
+	bad = take_class(v->class, o) ? volume_check(&f, v) : "class is not valid";
 	if (bad)
 		return bad;
 	bad = json_is_null(f.witness) ? NULL : member_decode(f.witness, &v->witness, &move);

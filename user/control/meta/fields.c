@@ -58,12 +58,12 @@ const struct meta_schema meta_volume_schema = {
 	.identity = "uuid",
 	.fields = FIELDS("name", "uuid", "gen", "size", "shard_blocks", "replicas", "table_no",
 			 "created", "mode", "min_copies", "thin", "book", "encrypted", "standbys",
-			 "lacked_space"),
+			 "lacked_space", "class"),
 	.nested = {&shards, &witness, &limits, &schedules, &origin},
 };
 const struct meta_schema meta_node_schema = {
 	.fields = FIELDS("name", "addr", "store", "witness", "blocks", "machine", "host", "rack",
-			 "zone", "drained"),
+			 "zone", "drained", "class"),
 };
 static const struct meta_schema sites = {
 	.key = "sites",

@@ -48,7 +48,8 @@ struct meta_node {
 	/* Where it is: copies of data are kept on different machines, racks and zones. */
 	uint64_t machine; /* as the node says; 0 = not known */
 	char host[XBD_NAME_MAX + 1], rack[XBD_NAME_MAX + 1], zone[XBD_NAME_MAX + 1]; /* "" = none */
-	bool drained; /* it gets no new data */
+	char class[XBD_NAME_MAX + 1]; /* of its disk, such as "ssd"; "" = none */
+	bool drained;		      /* it gets no new data */
 };
 
 struct meta_member {
@@ -120,7 +121,8 @@ struct meta_volume {
 	uint32_t table_no;
 	uint64_t created; /* seconds since 1970 */
 	uint32_t since;	  /* not stored: the numbers of new shards were used before, see wire.h */
-	struct meta_member witness; /* node[0] == 0: none */
+	struct meta_member witness;   /* node[0] == 0: none */
+	char class[XBD_NAME_MAX + 1]; /* of the nodes that hold it; "" = any */
 	struct meta_standbys standbys;
 	struct rate_limits limits;
 	struct meta_schedules schedules;

@@ -75,6 +75,17 @@ static void number_racks_and_zones(const struct nodes *nodes, struct place_store
 	}
 }
 
+uint32_t domains_number_class(const struct nodes *nodes, const char *class)
+{
+	uint32_t i = 0;
+
+	if (!*class)
+		return 0;
+	while (i < nodes->n && strcmp(nodes->node[i].class, class))
+		i++;
+	return i + 1;
+}
+
 /* NULL if the replica is leaving, or its node is unknown. */
 static const struct meta_node *find_staying(const struct nodes *nodes, const struct meta_shard *s,
 					    uint32_t slot)
@@ -88,7 +99,8 @@ void domains_fill(const struct nodes *nodes, const struct meta_volume *volumes, 
 	for (size_t i = 0; i < nodes->n; i++) {
 		const struct meta_node *n = &nodes->node[i];
 
-		stores[i] = (struct place_store){.closed = n->drained};
+		stores[i] = (struct place_store){.closed = n->drained,
+						 .class = domains_number_class(nodes, n->class)};
 		if (!n->witness)
 			stores[i].weight = n->blocks ?: 1;
 		stores[i].reserve = nodes->live ? nodes->live[i].reserve : 0;

@@ -31,4 +31,7 @@ uint64_t *domains_count_promised(const struct nodes *nodes, const struct meta_vo
 bool domains_find_pair(const struct nodes *nodes, const struct meta_volume *v,
 		       const struct meta_node **a, const struct meta_node **b);
 
+/* As in struct place_store. A class that no node has gets a number too. */
+uint32_t domains_number_class(const struct nodes *nodes, const char *class);
+
 #endif

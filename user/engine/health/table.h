@@ -270,6 +270,9 @@
 	  "replicas on node {node} share a machine, rack or zone with another replica (shards: "   \
 	  "{n}), although there is room elsewhere",                                                \
 	  "\"xbd rebalance\" separates them, for all volumes at once")                             \
+	X(REPLICAS_IN_OTHER_CLASS, DEGRADED, "volume",                                             \
+	  "node {node} holds replicas (shards: {n}), but is not of the volume's class",            \
+	  "the manager or \"xbd rebalance\" moves them")                                           \
 	X(REPLICAS_SHARE_MACHINE, NOTE, "volume",                                                  \
 	  "it has replicas of the same shard on nodes {node} and {other}, which are on the same "  \
 	  "machine",                                                                               \

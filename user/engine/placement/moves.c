@@ -19,6 +19,14 @@
 	for (const struct place_shard *s = (p)->task->shards;                                      \
 	     (s) < (p)->task->shards + (p)->task->nshards; (s)++)
 
+/* The stores of one class; for class 0, all of them. */
+struct class
+{
+	enum place_apart possible[XBD_REPLICAS_MAX + 1]; /* by number of copies */
+	bool is_known;					 /* ... that is filled in */
+	unsigned __int128 used, weight;			 /* of its shards; of its targets */
+};
+
 struct plan {
 	struct place_task *task;
 	struct place_store *stores;
@@ -29,7 +37,8 @@ struct plan {
 	uint64_t *share;	 /* by store: blocks that it should have in `used` */
 	uint64_t *given, *taken; /* by store: blocks of `used` that planned moves take and add */
 	uint64_t *freed;	 /* by store: blocks with data that are about to leave it */
-	enum place_apart possible[XBD_REPLICAS_MAX + 1]; /* by number of copies */
+	struct class *class;	 /* by number */
+	struct place_store *of_class; /* scratch space */
 };
 
 static bool is_above(const struct place_store *s, uint64_t blocks, unsigned percent)
@@ -45,6 +54,23 @@ static bool is_target(const struct place_store *s)
 static uint32_t wanted_copies(const struct place_shard *s)
 {
 	return s->wanted ? s->wanted : s->copies;
+}
+
+static enum place_apart possible_distance(const struct plan *p, const struct place_shard *s,
+					  uint32_t copies)
+{
+	struct class *c = &p->class[s->class];
+	uint32_t n = 0;
+
+	if (c->is_known)
+		return c->possible[copies];
+	for (uint32_t i = 0; i < p->task->nstores; i++)
+		if (place_is_of_class(&p->stores[i], s))
+			p->of_class[n++] = p->stores[i];
+	for (uint32_t k = 0; k <= XBD_REPLICAS_MAX; k++)
+		c->possible[k] = place_possible_distance(p->of_class, n, k);
+	c->is_known = true;
+	return c->possible[copies];
 }
 
 static uint8_t find_complete(const struct plan *p, const struct place_shard *s)
@@ -128,7 +154,8 @@ static enum place_apart keep_distance(const struct plan *p, const struct place_s
 {
 	enum place_apart now = place_distance(p->stores, s->store, s->copies);
 
-	return min_u64(now, max_u64(p->possible[s->copies], drain ? 0 : PLACE_OTHER_HOST));
+	return min_u64(now,
+		       max_u64(possible_distance(p, s, s->copies), drain ? 0 : PLACE_OTHER_HOST));
 }
 
 /* Copying to `store` has stalled more often than to another store that could take `copy`. */
@@ -182,8 +209,9 @@ static uint64_t rate_drop(const struct plan *p, const struct place_shard *s, uin
 	const struct place_store *at = &p->stores[s->store[copy]];
 	uint32_t others[XBD_REPLICAS_MAX], n = place_list_others(s, copy, others);
 
-	return (uint64_t)at->state << 45 | (uint64_t)(s->lacking >> copy & 1) << 44 |
-	       (uint64_t)at->closed << 43 | (uint64_t)shares_disk(p, s, copy) << 42 |
+	return (uint64_t)at->state << 46 | (uint64_t)(s->lacking >> copy & 1) << 45 |
+	       (uint64_t)at->closed << 44 | (uint64_t)!place_is_of_class(at, s) << 43 |
+	       (uint64_t)shares_disk(p, s, copy) << 42 |
 	       (uint64_t)place_distance(p->stores, others, n) << 40 |
 	       (at->filled - min_u64(at->filled, p->freed[s->store[copy]])) * 100 / (at->weight + 1)
 		       << 32 |
@@ -253,8 +281,8 @@ static void plan_shard(struct plan *p, const struct place_shard *s)
 	else if (s->copies > wanted_copies(s))
 		drop_copy(p, s);
 	else if (!evacuate(p, s) && s->copies < wanted_copies(s))
-		p->task->homeless +=
-			!move_copy(p, s, PLACE_NONE, p->possible[s->copies + 1], PLACE_REASON_ADD);
+		p->task->homeless += !move_copy(
+			p, s, PLACE_NONE, possible_distance(p, s, s->copies + 1), PLACE_REASON_ADD);
 	plan_witness(p, s);
 }
 
@@ -267,6 +295,14 @@ static bool is_settled(const struct plan *p, const struct place_shard *s)
 	       s->copies == wanted_copies(s);
 }
 
+static void move_to_class(struct plan *p, const struct place_shard *s)
+{
+	FOR_COPIES (s, k)
+		if (!place_is_of_class(&p->stores[s->store[k]], s) &&
+		    move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_CLASS))
+			return;
+}
+
 /* Moves one of the pair that is closest together. */
 static void part_copies(struct plan *p, const struct place_shard *s)
 {
@@ -275,7 +311,7 @@ static void part_copies(struct plan *p, const struct place_shard *s)
 	FOR_COPIES (s, k) {
 		uint32_t others[XBD_REPLICAS_MAX], n = place_list_others(s, k, others);
 
-		for (unsigned to = p->possible[s->copies]; to > now; to--)
+		for (unsigned to = possible_distance(p, s, s->copies); to > now; to--)
 			if (place_distance(p->stores, others, n) > now &&
 			    move_copy(p, s, k, to, PLACE_REASON_APART))
 				return;
@@ -315,16 +351,37 @@ static void relieve_stores(struct plan *p)
 				move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_FULL);
 }
 
+static uint64_t count_share(const struct class *c, const struct place_store *s)
+{
+	return c->weight ? (uint64_t)(c->used * s->weight / c->weight) : 0;
+}
+
+/* A store has its share of the shards of its class, and of those without a class. */
 static void compute_shares(struct plan *p)
 {
-	unsigned __int128 used = 0, weight = 0;
+	struct class *all = p->class;
 
-	for (uint32_t i = 0; i < p->task->nstores; i++) {
-		used += is_target(&p->stores[i]) ? p->stores[i].used : 0;
-		weight += is_target(&p->stores[i]) ? p->stores[i].weight : 0;
+	for (const struct place_store *s = p->stores; s < p->stores + p->task->nstores; s++) {
+		all->used += is_target(s) ? s->used : 0;
+		all->weight += is_target(s) ? s->weight : 0;
+		p->class[s->class].weight += is_target(s) && s->class ? s->weight : 0;
 	}
-	for (uint32_t i = 0; i < p->task->nstores && weight; i++)
-		p->share[i] = (uint64_t)(used * p->stores[i].weight / weight);
+	FOR_SHARDS (p, s)
+		FOR_COPIES (s, k) {
+			const struct place_store *at =
+				&p->stores[s->leaving >> k & 1 ? s->target : s->store[k]];
+			uint64_t blocks =
+				s->class && is_target(at) && all->used >= s->blocks ? s->blocks : 0;
+
+			p->class[s->class].used += blocks;
+			all->used -= blocks;
+		}
+	for (uint32_t i = 0; i < p->task->nstores; i++) {
+		const struct place_store *s = &p->stores[i];
+
+		p->share[i] =
+			count_share(all, s) + (s->class ? count_share(&p->class[s->class], s) : 0);
+	}
 }
 
 /*
@@ -356,6 +413,9 @@ static void improve(struct plan *p)
 			part_copies(p, s);
 	/* Only the steps above, which restore redundancy, may overcommit a store. */
 	p->targets.must_reserve = XBD_RULE(O9_BALANCE);
+	FOR_SHARDS (p, s)
+		if (t->goals & PLACE_APART && is_settled(p, s))
+			move_to_class(p, s);
 	p->targets.limit =
 		min_u64(p->targets.limit, t->full_percent - min_u64(t->full_percent, HYSTERESIS));
 	narrow_pool(p, 0);
@@ -373,10 +433,6 @@ static void improve(struct plan *p)
 
 static void plan_all(struct plan *p)
 {
-	struct place_task *t = p->task;
-
-	for (uint32_t n = 0; n <= XBD_REPLICAS_MAX; n++)
-		p->possible[n] = place_possible_distance(t->stores, t->nstores, n);
 	reserve_space(p);
 	narrow_pool(p, 0);
 	for (int complete = 0; complete <= (int)XBD_REPLICAS_MAX; complete++)
@@ -402,9 +458,11 @@ int place_plan_moves(struct place_task *t, struct place_move *moves)
 		.given = calloc(t->nstores + 1, sizeof(uint64_t)),
 		.taken = calloc(t->nstores + 1, sizeof(uint64_t)),
 		.freed = calloc(t->nstores + 1, sizeof(uint64_t)),
+		.class = calloc(t->nstores + 2, sizeof(struct class)),
+		.of_class = calloc(t->nstores + 1, sizeof(struct place_store)),
 	};
 	bool ok = p.targets.pool && p.targets.holds && p.has_step && p.share && p.given &&
-		  p.taken && p.freed;
+		  p.taken && p.freed && p.class && p.of_class;
 
 	t->stuck = t->homeless = 0;
 	if (ok)
@@ -416,5 +474,7 @@ int place_plan_moves(struct place_task *t, struct place_move *moves)
 	free(p.given);
 	free(p.taken);
 	free(p.freed);
+	free(p.class);
+	free(p.of_class);
 	return ok ? (int)p.n : -ENOMEM;
 }

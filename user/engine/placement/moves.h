@@ -9,9 +9,10 @@
  *
  * Planning again and again ends, whichever steps of each plan are taken. An optional step lowers
  * one of these sums, and raises none that is listed before it:
- *  1. APART: over shards, the distance between replicas that is possible but missing;
- *  2. FULL: over stores, the data above full_percent;
- *  3. LEVEL: over stores, the square of the difference between `used` and the store's share.
+ *  1. CLASS: over shards, the replicas on stores of another class;
+ *  2. APART: over shards, the distance between replicas that is possible but missing;
+ *  3. FULL: over stores, the data above full_percent;
+ *  4. LEVEL: over stores, the square of the difference between `used` and the store's share.
  */
 #ifndef XBD_PLACEMENT_MOVES_H
 #define XBD_PLACEMENT_MOVES_H
@@ -45,11 +46,13 @@ struct place_shard {
 	bool witness_joins, witness_leaves; /* the volume's owner has yet to be asked for that */
 	bool witness_returns; /* the stores still name it, so it joins without all members */
 	uint32_t witness;
+	uint32_t class; /* of the stores that may get a copy; 0 = any. Up to nstores + 1 */
 };
 
 /* X(NAME, word, text) */
 #define PLACE_REASONS(X)                                                                           \
 	X(DRAIN, "drain", "its store is being drained")                                            \
+	X(CLASS, "class", "its store is not of the volume's class")                                \
 	X(APART, "apart", "two replicas share a failure domain unnecessarily")                     \
 	X(LEVEL, "level", "its store has more than its share")                                     \
 	X(FULL, "full", "its store is nearly full")                                                \
@@ -74,7 +77,7 @@ struct place_move {
 };
 
 /* What is wanted besides the right number of complete replicas on stores that stay. */
-#define PLACE_APART   1u /* replicas in different failure domains */
+#define PLACE_APART   1u /* replicas in their class, and in different failure domains */
 #define PLACE_RELIEVE 2u /* no store above full_percent */
 #define PLACE_LEVEL   4u /* each store has its share of the shards' sizes */
 #define PLACE_UNASKED 8u /* nobody has typed this: keep more space free, wait for absent stores */

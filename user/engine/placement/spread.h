@@ -33,6 +33,7 @@ struct place_store {
 	uint64_t filled;  /* blocks that hold data, or are reserved for it */
 	uint64_t reserve; /* blocks that no move may fill */
 	uint32_t disk;	  /* equal ones share a disk, and no shard; 0 = it has its own */
+	uint32_t class;	  /* a number up to that of the stores; 0 = none */
 };
 
 /* How far two stores are apart. A rack is one only within its zone, a host within its rack. */

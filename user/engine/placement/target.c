@@ -54,7 +54,7 @@ static bool is_eligible(const struct place_targets *t, const struct place_shard 
 	const struct place_store *stores = t->task->stores, *to = &stores[at];
 	uint64_t need = (uint64_t)s->data + (t->must_reserve ? s->reserved : 0);
 
-	if ((to->filled + s->data) * 100 > to->weight * t->limit ||
+	if (!place_is_of_class(to, s) || (to->filled + s->data) * 100 > to->weight * t->limit ||
 	    (need && to->filled + need + to->reserve > to->weight) ||
 	    (t->share &&
 	     2 * (to->used + t->given[at]) + s->blocks + t->must_gain > 2 * t->share[at]) ||

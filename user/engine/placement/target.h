@@ -28,4 +28,9 @@ uint32_t place_list_others(const struct place_shard *s, uint32_t copy, uint32_t 
 uint32_t place_find_target(struct place_targets *t, const struct place_shard *s, uint32_t copy,
 			   enum place_apart apart);
 
+static inline bool place_is_of_class(const struct place_store *store, const struct place_shard *s)
+{
+	return !s->class || store->class == s->class;
+}
+
 #endif

@@ -21,6 +21,7 @@ static void check_step(struct findings *l, const struct cluster_view *w,
 						  ?: view_find_stall(w, step->volume, step->to);
 	enum finding_code code =
 		step->why == PLACE_REASON_APART	  ? FINDING_REPLICAS_COLOCATED
+		: step->why == PLACE_REASON_CLASS ? FINDING_REPLICAS_IN_OTHER_CLASS
 		: step->why == PLACE_REASON_DRAIN ? FINDING_DRAIN_UNFINISHED
 		: step->why == PLACE_REASON_BEGUN || step->why == PLACE_REASON_CANCEL
 			? FINDING_MOVE_UNFINISHED

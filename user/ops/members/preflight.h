@@ -16,9 +16,9 @@
 
 struct newcomer {
 	char name[XBD_NAME_MAX + 1];
-	char address[INET6_ADDRSTRLEN]; /* "" = to be chosen */
-	char more[XBD_MORE_TEXT];	/* further addresses of its nodes */
-	const char *rack, *zone;	/* NULL = not given */
+	char address[INET6_ADDRSTRLEN];	 /* "" = to be chosen */
+	char more[XBD_MORE_TEXT];	 /* further addresses of its nodes */
+	const char *rack, *zone, *class; /* NULL = not given */
 	enum role role;
 	const char *const *disks;
 	unsigned ndisks;

@@ -5,6 +5,7 @@
 #include "base/plural.h"
 #include "control/meta/move.h"
 #include "control/query/damage.h"
+#include "control/query/domains.h"
 #include "engine/core/rules.h"
 
 #define SUCCESSOR_MS 2000u /* after a volume is closed: a host that waits for it comes first */
@@ -67,6 +68,7 @@ static bool describe_shard(const struct cluster_view *w, const struct copies *c,
 	int64_t used = copies_used(c, out->index);
 	uint64_t kept = 0; /* history moves with the shard */
 
+	out->class = domains_number_class(&w->nodes, c->v->class);
 	META_MEMBERS (s, i) {
 		const struct meta_node *n = nodes_find(&w->nodes, s->member[i].node);
 		const struct copy *copy = &c->of[out->index][i];
@@ -335,11 +337,13 @@ int balance_plan(struct balance *b, struct cluster *cl, const struct cluster_vie
 int balance_fail_count(struct cluster *cl, const struct meta_volume *v, uint32_t index,
 		       uint32_t possible, uint32_t wanted)
 {
-	return cluster_fail(cl, -ENOSPC,
-			    "shard %u of volume %s can have only %u of %u replica%s: no other node "
-			    "is running, out of maintenance, in another failure domain, and has "
-			    "room. Add one and retry, or set a lower number",
-			    v->shards[index].id, v->name, possible, wanted, PLURAL(wanted));
+	return cluster_fail(
+		cl, -ENOSPC,
+		"shard %u of volume %s can have only %u of %u replica%s: no other node%s%s "
+		"is running, out of maintenance, in another failure domain, and has "
+		"room. Add one and retry, or set a lower number",
+		v->shards[index].id, v->name, possible, wanted, PLURAL(wanted),
+		*v->class ? " of class " : "", v->class);
 }
 
 /* A plan has one step per shard, so this plans until none is left. Each step counts as done. */

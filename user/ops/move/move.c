@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The replicas of a volume on one node move to another node. */
 #include "base/guard.h"
+#include "ops/volume/class.h"
 #include "base/minmax.h"
 #include "control/query/cuts.h"
 #include "control/query/daemons.h"
@@ -264,6 +265,7 @@ int volume_move(struct stepper *r, const char *volume, const char *from, const c
 	if (!err && !(m.changes = calloc(first.nshards, sizeof(*m.changes))))
 		err = cluster_fail_memory(r->cl);
 	err = err ?: find_node(&m, from, &m.step.from) ?: find_node(&m, to, &m.step.to);
+	err = err ?: class_check_node(r->cl, &m.op.v, m.step.to);
 	err = err ?: owner_find(&m.op.owner, &m.op.v, &m.status);
 	err = err ?: replicas_cancel_unrecorded(&m) ?: begin_move(&m);
 	if (m.has_lock)

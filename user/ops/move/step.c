@@ -17,7 +17,8 @@ static int reach_owner(struct move *m)
 	int err;
 
 	m->op.owner.keeps_owner =
-		m->cl->is_manager && (why == PLACE_REASON_APART || why == PLACE_REASON_FULL);
+		m->cl->is_manager && (why == PLACE_REASON_APART || why == PLACE_REASON_FULL ||
+				      why == PLACE_REASON_CLASS);
 	do
 		err = move_check_wanted(m) ?: owner_reach(&m->op.owner, &m->op.v) ?: move_query(m);
 	while (err == -XBD_ESTALE && !cluster_wait(m->cl, &d));

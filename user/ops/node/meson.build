@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 ops_src += files(
     'backup.c',
+    'class.c',
     'key_rotation.c',
     'maintenance.c',
     'node.c',

@@ -198,6 +198,8 @@ static int follow_displaced(struct cluster *cl, struct meta_node *displaced,
 static void keep_place(struct meta_node *n, const struct meta_node *old, bool has_changed_hosts)
 {
 	n->drained = old->drained;
+	if (!n->class[0])
+		memcpy(n->class, old->class, sizeof(n->class));
 	if (has_changed_hosts)
 		return;
 	if (!n->host[0])

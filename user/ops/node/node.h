@@ -80,4 +80,7 @@ int cluster_rebuild(struct cluster *cl, const struct rebuild_request *request);
 /* The name of a volume whose real name is not known. */
 void rebuild_make_name(const struct xbd_uuid *volume, char name[XBD_NAME_MAX + 1]);
 
+/* class.c. class: or CLASS_NONE. The manager and xbd rebalance move the replicas. */
+int node_set_class(struct cluster *cl, const char *name, const char *class);
+
 #endif

@@ -12,6 +12,8 @@
 #include "ops/members/adopt.h"
 #include "ops/node/node.h"
 #include "ops/unit.h"
+#include "ops/volume/class.h"
+#include "sys/io/disk.h"
 #include "sys/io/file.h"
 #include "sys/keys/keys.h"
 
@@ -150,6 +152,14 @@ static bool open_metadata(const struct setup *u)
 	       (meta_is_remote(u->cl->meta) || !meta_cluster_get(u->cl->meta, &cluster));
 }
 
+void join_set_class(const struct setup *u, const struct join_request *r, struct meta_node *n)
+{
+	if (r->class)
+		class_copy(n->class, r->class);
+	else if (u->is_managed && !nodes_find(&r->registry->nodes, n->name))
+		class_copy(n->class, io_disk_is_hard_disk(r->store.path) ? "hdd" : "ssd");
+}
+
 int join_register(struct cluster *cl, struct meta_node *n, const struct xbd_uuid *store,
 		  bool replace)
 {
@@ -183,6 +193,7 @@ static int register_node(const struct setup *u, const struct join_request *r,
 	memcpy(n.name, seat->name, sizeof(n.name));
 	memcpy(n.more, seat->more, sizeof(n.more));
 	nodes_parse_address(seat->listen, n.addr);
+	join_set_class(u, r, &n);
 	if (has_metadata)
 		err = join_register(u->cl, &n, &seat->store, r->replaces);
 	*is_registered = !err;

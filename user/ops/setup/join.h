@@ -20,6 +20,8 @@ int join_disk(const struct setup *u, const struct join_request *request, unsigne
 
 /* Its two halves. Formats a disk unless it has a store, and starts its daemon. */
 int join_start(const struct setup *u, const struct join_request *r, struct host_seat *seat);
+/* For join_register. In a managed cluster, a new node has the class of its disk by default. */
+void join_set_class(const struct setup *u, const struct join_request *r, struct meta_node *n);
 /* node_add(), which also replaces a lost store that had the same name and address. */
 int join_register(struct cluster *cl, struct meta_node *n, const struct xbd_uuid *store,
 		  bool replace);

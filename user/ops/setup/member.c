@@ -30,9 +30,11 @@ static int register_node(struct start *t, struct meta_node *node, const struct x
 	return 0;
 }
 
-static int start_node(struct start *t, const struct store_request *store, const char *listen)
+static int start_node(struct start *t, const struct store_request *store, const char *listen,
+		      const char *class)
 {
-	const struct join_request r = {.store = *store, .listen = listen, .registry = &t->registry};
+	const struct join_request r = {
+		.store = *store, .listen = listen, .class = class, .registry = &t->registry};
 	struct meta_node node = {.drops_more = listen};
 	struct host_seat seat;
 	int err = join_start(&t->u, &r, &seat);
@@ -42,6 +44,7 @@ static int start_node(struct start *t, const struct store_request *store, const 
 	memcpy(node.name, seat.name, sizeof(node.name));
 	nodes_parse_address(seat.listen, node.addr);
 	memcpy(node.more, seat.more, sizeof(node.more));
+	join_set_class(&t->u, &r, &node);
 	return register_node(t, &node, &seat.store);
 }
 
@@ -79,7 +82,7 @@ static int move_node(struct start *t, const char *name)
 	if (moves) /* it may be waiting for its address */
 		unit_stop("xbdd", name);
 	return start_node(t, &(struct store_request){.path = conf.node.store},
-			  moves ? ADDRESSES_TEXT(n->address, n->more) : NULL);
+			  moves ? ADDRESSES_TEXT(n->address, n->more) : NULL, NULL);
 }
 
 /* All nodes of the host, whether or not their disks are listed. */
@@ -148,7 +151,7 @@ static int start_nodes(struct member_setup *m)
 						    .force = n->overwrites[i],
 						    .quick = n->quick};
 
-		err = start_node(&t, &store, NULL);
+		err = start_node(&t, &store, NULL, n->class);
 	}
 	if (!err && n->role == ROLE_WITNESS)
 		err = start_witness(&t);

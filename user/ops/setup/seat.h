@@ -12,7 +12,7 @@
 /* A disk that is to become a node. NULL = the default. */
 struct join_request {
 	struct store_request store;
-	const char *name, *listen;
+	const char *name, *listen, *class;
 	const char *replaces; /* the node whose disk is dead */
 	const struct registry *registry;
 };

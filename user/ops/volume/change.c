@@ -10,6 +10,7 @@
 #include "control/query/receiving.h"
 #include "control/query/service.h"
 #include "engine/core/rules.h"
+#include "ops/volume/class.h"
 #include "ops/volume/pins.h"
 #include "ops/volume/rename.h"
 #include "ops/volume/restorable.h"
@@ -316,6 +317,24 @@ int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *
 	if (!err)
 		(void)notify_export(cl, "export", name);
 	return op_end(&op, err);
+}
+
+static int replace_class(struct commit *c, struct meta_volume *v, void *class)
+{
+	class_copy(v->class, class);
+	commit_put_volume(c, v);
+	return 0;
+}
+
+int volume_set_class(struct cluster *cl, const char *name, const char *class)
+{
+	struct op op;
+	int err = begin_edit(&op, cl, name, OP_NODES);
+	const struct commit base = op_commit(&op);
+
+	class_copy(op.v.class, class);
+	err = err ?: class_check_room(cl, &op.nodes, &op.v);
+	return op_end(&op, err ?: commit_edit_volume(&base, name, replace_class, op.v.class));
 }
 
 int volume_set_label(struct cluster *cl, const char *name, const char *label)

@@ -35,6 +35,8 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *limits);
 /* Fails if volume_set_limits() would refuse them. */
 int volume_check_limits(struct cluster *cl, const char *name, struct rate_limits limits);
+/* Only the record: the manager and xbd rebalance move the replicas. class: or CLASS_NONE. */
+int volume_set_class(struct cluster *cl, const char *name, const char *class);
 /* Shorter than INTENT_WHY_MAX; "" removes it. */
 int volume_set_label(struct cluster *cl, const char *name, const char *label);
 /* -XBD_ESTALE if `expected` is given, and the volume has neither that list nor the new one. */

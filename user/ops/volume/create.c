@@ -8,6 +8,7 @@
 #include "control/query/look_up.h"
 #include "control/query/revision.h"
 #include "ops/snapshot_limits.h"
+#include "ops/volume/class.h"
 #include "ops/volume/encryption.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/leftovers.h"
@@ -120,7 +121,7 @@ static int place_volume(struct op *op, const struct volume_request *r)
 
 	for (size_t i = 0; i < op->nodes.n; i++)
 		has_witness |= op->nodes.node[i].witness;
-	err = check_pair_mode(op, has_witness);
+	err = check_pair_mode(op, has_witness) ?: class_choose(op->cl, &op->nodes, r, &op->v);
 	return err ?: plan_shards(op->cl, &op->nodes, &op->v, r->nodes) ?: complete_pair(op, r);
 }
 
@@ -289,7 +290,8 @@ int volume_grow(struct op *op, struct volume_growth *g)
 			return err;
 		v->size = size;
 		v->thin |= g->thin;
-		err = plan_shards(op->cl, &op->nodes, v, NULL) ?: add_shards(op, had);
+		err = class_check_room(op->cl, &op->nodes, v);
+		err = err ?: plan_shards(op->cl, &op->nodes, v, NULL) ?: add_shards(op, had);
 		if ((err != -XBD_ESTALE && err != -EAGAIN) || tries == CREATE_TRIES ||
 		    op_read(op, v->name, &v->uuid) || v->size != g->old_size)
 			return err;

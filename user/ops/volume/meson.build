@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 ops_src += files(
     'change.c',
+    'class.c',
     'clone.c',
     'closed.c',
     'delete.c',

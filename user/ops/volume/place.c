@@ -9,6 +9,7 @@
 #include "control/query/hosts.h"
 #include "engine/core/epochs.h"
 #include "engine/placement/placement.h"
+#include "ops/volume/class.h"
 
 #define FEWER_TEXT (XBD_NAME_MAX + 32)
 
@@ -97,13 +98,13 @@ static void choose_nodes(struct candidates *c, const struct meta_volume *v)
 				   (uint32_t)min_u64(max, c->enough));
 }
 
-static void close_stores(struct candidates *c, enum avoid avoid)
+static void close_stores(struct candidates *c, const struct meta_volume *v, enum avoid avoid)
 {
 	for (size_t i = 0; i < c->nodes->n; i++) {
 		const struct meta_node *n = &c->nodes->node[i];
 
 		c->store[i].closed =
-			n->drained ||
+			n->drained || !class_admits(v->class, n) ||
 			(avoid >= AVOID_DOWN && c->nodes->live &&
 			 !node_works(&c->nodes->live[i])) ||
 			(avoid >= AVOID_MAINTENANCE &&
@@ -151,7 +152,7 @@ static int find_candidates(struct cluster *cl, struct candidates *c, const struc
 		int err;
 
 		c->enough = avoid == AVOID_NONE ? c->n + v->replicas - count_disks(c) : UINT32_MAX;
-		close_stores(c, (enum avoid)avoid);
+		close_stores(c, v, (enum avoid)avoid);
 		err = among ? add_named_nodes(cl, c, among) : 0;
 		if (!among)
 			choose_nodes(c, v);

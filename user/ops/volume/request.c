@@ -72,6 +72,7 @@ int request_describe(struct cluster *cl, const struct volume_request *r,
 		.created = clock_read_ns(CLOCK_REALTIME) / NS_S,
 	};
 	snprintf(v->name, sizeof(v->name), "%s", r->name);
+	memcpy(v->class, like->class, sizeof(v->class));
 	if (xbd_uuid_random(&v->uuid) || xbd_random(&v->gen, sizeof(v->gen)))
 		return cluster_fail(cl, -EIO, "cannot get random numbers");
 	sector_size_set(&v->uuid, r->sector_size ?: sector_size);

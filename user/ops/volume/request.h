@@ -10,8 +10,8 @@ struct volume_request {
 	const char *name;
 	uint64_t size, shard_size; /* bytes; the caller has checked their range and alignment */
 	uint32_t sector_size, replicas, min_copies;
-	const char *mode;	     /* "majority" or "in-sync" */
-	const char *nodes, *witness; /* as the options of these names */
+	const char *mode;		     /* "majority" or "in-sync" */
+	const char *nodes, *witness, *class; /* as the options of these names */
 	bool thin, encrypted;
 	bool may_exist;	  /* an equal volume is kept, as the caller has more to do with it */
 	bool for_stream;  /* it gets a book but no key, and sector_size has no default */

@@ -140,7 +140,7 @@ int controller_get_capacity(struct call *c)
 	struct parameters p;
 	json_t *df = NULL, *usable;
 	int code = parameters_parse(c, r->parameters, r->n_parameters, &p)
-			   ?: run_xbd(c, &df, WORDS("df"));
+			   ?: run_xbd(c, &df, WORDS("df", p.class ? "--class" : NULL, p.class));
 
 	if (code)
 		return code;

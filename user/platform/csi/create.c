@@ -122,6 +122,10 @@ static int run_creation(struct creation *n, int64_t least, const char *const *co
 		*at++ = "--witness";
 		*at++ = n->p.witness;
 	}
+	if (n->p.class) {
+		*at++ = "--class";
+		*at++ = n->p.class;
+	}
 	if (n->p.mode) {
 		*at++ = "--mode";
 		*at++ = n->p.mode;

@@ -53,14 +53,19 @@ static int parse_pair(struct call *c, const char *key, const char *value, struct
 		return parse_flag(c, value, &p->is_thin);
 	if (!strcmp(key, "encrypted"))
 		return parse_flag(c, value, &p->is_encrypted);
+	if (!strcmp(key, "class")) {
+		p->class = value;
+		return text_name(value, "class", c->why, sizeof(c->why));
+	}
 	if (!strcmp(key, "witness")) {
 		p->witness = value;
 		return text_name(value, "node name", c->why, sizeof(c->why));
 	}
 	if (strcmp(key, "mode"))
-		return SET_WHY(c->why, -1,
-			       "unknown; use replicas, witness, mode, thin, encrypted, sectorSize, "
-			       "maxIops or maxBandwidth");
+		return SET_WHY(
+			c->why, -1,
+			"unknown; use replicas, class, witness, mode, thin, encrypted, sectorSize, "
+			"maxIops or maxBandwidth");
 	p->mode = value;
 	if (strcmp(value, "majority") && strcmp(value, "in-sync"))
 		return SET_WHY(c->why, -1, "must be majority or in-sync");

@@ -12,7 +12,7 @@
 struct parameters {
 	uint64_t replicas, max_iops, max_bandwidth;
 	uint32_t sector_size;
-	const char *mode, *witness;
+	const char *mode, *witness, *class;
 	bool is_thin, is_encrypted;
 };
 

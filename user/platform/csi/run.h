@@ -9,7 +9,7 @@
 #include "base/json_text.h"
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
-#define WORDS_MAX  18u
+#define WORDS_MAX  20u
 
 #define RUN_TIMEOUT_S	   120
 #define RUN_LONG_TIMEOUT_S 3600 /* for work that depends on the size of a volume */

@@ -81,6 +81,8 @@ unsigned io_disk_run(struct io_disk *d);
 void io_disk_info(const struct io_disk *d, struct io_disk_info *out);
 /* The kernel's current setting, which can change at any time: durability must not depend on it. */
 bool io_disk_has_write_cache(const struct io_disk *d);
+/* The device at `path`, or below that file, is known to rotate. */
+bool io_disk_is_hard_disk(const char *path);
 /* Each from the turn of the loop that submitted the operation to the one that ended it; a discard
  * counts as `trim`. */
 const struct latencies *io_disk_latencies(const struct io_disk *d);

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <linux/major.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -125,6 +126,20 @@ static uint64_t number_attr(dev_t dev, const char *name)
 	char attr[64];
 
 	return sysfs_attr(dev, name, attr, sizeof(attr)) ? 0 : strtoull(attr, NULL, 10);
+}
+
+bool io_disk_is_hard_disk(const char *path)
+{
+	char attr[64];
+	struct stat st;
+	dev_t dev;
+
+	if (stat(path, &st))
+		return false;
+	dev = S_ISBLK(st.st_mode) ? st.st_rdev : st.st_dev;
+	/* Loop devices and virtio disks claim to rotate, whatever is behind them. */
+	return number_attr(dev, "queue/rotational") && major(dev) != LOOP_MAJOR &&
+	       sysfs_attr(dev, "cache_type", attr, sizeof(attr));
 }
 
 bool io_disk_has_write_cache(const struct io_disk *d)

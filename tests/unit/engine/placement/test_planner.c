@@ -343,6 +343,26 @@ static int bench(uint32_t nstores)
 	return 0;
 }
 
+/* Two disks of each host are of class 1; volumes want it, the other one, or any. */
+static void replicas_reach_their_class_and_stay_in_it(void **state)
+{
+	struct model *m = model_new(100, 7);
+
+	m->goals |= PLACE_APART | PLACE_LEVEL;
+	for (uint32_t i = 0; i < m->nstores; i++)
+		m->store[i].class = i % MODEL_DISKS < 2 ? 1 : 2;
+	for (struct place_shard *s = m->shard; s < m->shard + m->nshards; s++)
+		s->class = s->volume_no % 4 % 3;
+	converge(m);
+	set_host(m, 3, PLACE_SILENT);
+	converge(m);
+	assert_int_equal(check_healed(m), 0);
+	for (const struct place_shard *s = m->shard; s < m->shard + m->nshards; s++)
+		for (uint32_t k = 0; k < s->copies; k++)
+			assert_true(!s->class || m->store[s->store[k]].class == s->class);
+	model_free(m);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -352,6 +372,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(clusters_of_100_stores_converge_with_few_moves),
 		cmocka_unit_test(the_least_redundant_shard_comes_first),
 		cmocka_unit_test(a_stalled_move_gives_way_only_to_a_better_target),
+		cmocka_unit_test(replicas_reach_their_class_and_stay_in_it),
 		TEST(replanning_after_any_one_step_ends),
 		TEST(a_host_is_replaced_after_the_wait_and_not_before),
 		TEST(a_host_in_maintenance_is_not_replaced),

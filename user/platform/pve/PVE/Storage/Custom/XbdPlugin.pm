@@ -64,6 +64,11 @@ sub properties (@) {
             type => 'string',
             pattern => "$name(,$name)*",
         },
+        'xbd-class' => {
+            description => 'The class of xbd disks for new disks, such as ssd or hdd, or none.',
+            type => 'string',
+            pattern => $name,
+        },
         'xbd-witness' => {
             description => 'The witness of new disks with two replicas, or none. Default: that of a managed cluster.',
             type => 'string',
@@ -73,7 +78,7 @@ sub properties (@) {
 }
 
 sub options (@) {
-    my @optional = qw(xbd-replicas xbd-nodes xbd-witness content nodes disable shared bwlimit);
+    my @optional = qw(xbd-replicas xbd-nodes xbd-class xbd-witness content nodes disable shared bwlimit);
     return { 'xbd-prefix' => { optional => 1, fixed => 1 }, map { $_ => { optional => 1 } } @optional };
 }
 
@@ -188,13 +193,15 @@ sub list_images ($class, $storeid, $scfg, $vmid = undef, $vollist = undef, $cach
 
 sub status ($class, $storeid, $scfg, @) {
     my %chosen = map { $_ => 1 } split(/,/, $scfg->{'xbd-nodes'} // '');
-    my $df = query('df');
+    my @class = pass_options($scfg, 'class');
+    my $df = query('df', @class);
     my @known = grep { !%chosen || $chosen{ $_->{name} } } $df->{nodes}->@*;
+    @known = grep { $_->{class} eq $class[1] } @known if @class && $class[1] ne 'none';
     my @nodes = grep { defined $_->{free} } @known;
     die "no xbd node of storage '$storeid' responds: see \"xbd status\"\n" if !@nodes;
     # The option may name a node that was removed, which xbd would refuse.
     my %exists = map { $_->{name} => 1 } @known;
-    $df = query('df', '--nodes', join(',', grep { $exists{$_} } keys %chosen)) if %chosen;
+    $df = query('df', @class, '--nodes', join(',', grep { $exists{$_} } keys %chosen)) if %chosen;
     my $wanted = $scfg->{'xbd-replicas'} // REPLICAS;
     my $free = $df->{usable}[$wanted - 1]{free};
     Xbd::Activation::deactivate_abandoned(); # pvestatd calls this on each host every 10 seconds
@@ -222,7 +229,7 @@ my sub needs_exact_size ($name, $bytes) {
 my sub create_volume ($scfg, $volume, $size) {
     my $replicas = $scfg->{'xbd-replicas'} // REPLICAS;
     return xbd('volume', 'create', $volume, '--thin', '--size', $size, '--replicas', $replicas,
-        pass_options($scfg, 'nodes', $replicas == 2 ? 'witness' : ()));
+        pass_options($scfg, 'nodes', 'class', $replicas == 2 ? 'witness' : ()));
 }
 
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @) {
@@ -242,7 +249,7 @@ sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snap = undef, @) {
     return lock_guest($class, $storeid, $vmid, sub {
         my $disk = choose_name($class, $storeid, $scfg, $vmid, undef, Xbd::Names::is_exact($volname));
         xbd('volume', 'clone', Xbd::Names::source($storeid, $scfg, $volname, $snap),
-            Xbd::Names::volume($storeid, $scfg, $disk), pass_options($scfg, 'nodes'));
+            Xbd::Names::volume($storeid, $scfg, $disk), pass_options($scfg, 'nodes', 'class'));
         return $disk;
     });
 }

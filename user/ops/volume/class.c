@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "ops/volume/class.h"
+
+#include "base/plural.h"
+#include "control/query/domains.h"
+
+#define PREFERRED "ssd"
+
+static bool takes_data(const struct meta_node *n)
+{
+	return !n->witness && !n->drained;
+}
+
+/* How many of the class's nodes share no machine, or no disk. */
+static uint32_t count_apart(const struct nodes *nodes, const char *class,
+			    bool (*share)(const struct meta_node *, const struct meta_node *))
+{
+	uint32_t count = 0;
+
+	for (const struct meta_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
+		bool is_first = takes_data(n) && class_admits(class, n);
+
+		for (const struct meta_node *o = nodes->node; is_first && o < n; o++)
+			is_first = !takes_data(o) || !class_admits(class, o) || !share(n, o);
+		count += is_first;
+	}
+	return count;
+}
+
+/* A class must keep the replicas as far apart as the whole cluster could. */
+static bool is_enough(const struct nodes *nodes, const char *class, uint32_t replicas)
+{
+	uint32_t machines = count_apart(nodes, class, node_shares_machine);
+
+	return count_apart(nodes, class, node_shares_disk) >= replicas &&
+	       (machines >= replicas || machines == count_apart(nodes, "", node_shares_machine));
+}
+
+/* A cluster whose nodes do not all have a class has not opted in. */
+static const char *find_default(const struct nodes *nodes, uint32_t replicas)
+{
+	const struct meta_node *end = nodes->node + nodes->n;
+
+	for (const struct meta_node *n = nodes->node; n < end; n++)
+		if (takes_data(n) && !*n->class)
+			return "";
+	if (is_enough(nodes, PREFERRED, replicas))
+		return PREFERRED;
+	for (const struct meta_node *n = nodes->node; n < end; n++)
+		if (takes_data(n) && is_enough(nodes, n->class, replicas))
+			return n->class;
+	return "";
+}
+
+/* Nodes that are all of one class imply it. */
+static int follow_nodes(struct cluster *cl, const struct nodes *nodes,
+			const struct volume_request *r, struct meta_volume *v)
+{
+	const char *list = r->nodes, *common = NULL;
+
+	while (*list) {
+		const struct meta_node *n = nodes_next(cl, nodes, "nodes", &list);
+		int err = !n ? -EINVAL : r->class && !n->witness ? class_check_node(cl, v, n) : 0;
+
+		if (err)
+			return err;
+		common = !common || !strcmp(common, n->class) ? n->class : "";
+	}
+	if (!r->class)
+		class_copy(v->class, common ?: "");
+	return 0;
+}
+
+int class_choose(struct cluster *cl, const struct nodes *nodes, const struct volume_request *r,
+		 struct meta_volume *v)
+{
+	if (r->class)
+		class_copy(v->class, r->class);
+	if (r->nodes)
+		return follow_nodes(cl, nodes, r, v);
+	if (!r->class && !meta_is_clone(v))
+		class_copy(v->class, find_default(nodes, v->replicas));
+	return class_check_room(cl, nodes, v);
+}
+
+int class_check_node(struct cluster *cl, const struct meta_volume *v, const struct meta_node *n)
+{
+	if (class_admits(v->class, n))
+		return 0;
+	return cluster_fail(
+		cl, -EINVAL,
+		"volume %s has the class %s, and node %s does not: choose another node, or "
+		"another --class for the volume",
+		v->name, v->class, n->name);
+}
+
+int class_check_room(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	uint32_t disks = count_apart(nodes, v->class, node_shares_disk);
+
+	if (!*v->class || disks >= v->replicas)
+		return 0;
+	return cluster_fail(
+		cl, -ENOSPC,
+		"volume %s needs %u disk%s of class %s, but the cluster has %u: see \"xbd "
+		"node list\", and add disks or choose another --class",
+		v->name, v->replicas, PLURAL(v->replicas), v->class, disks);
+}

@@ -99,6 +99,8 @@ int series_send(struct peer *p, struct xbd_book_mirror *m);
  * secondary; -ERR_DIVERGED if both were primary, and then the older one is marked.
  */
 int round_greet(struct peer *p);
+/* Returns `err`, the result of a request, unless the cause is a secondary that it can replace. */
+int round_repair_peer(struct peer *p, int err);
 /* After round_greet: finds the common round, and the one to resume. round_run may follow. */
 int round_agree(struct peer *p);
 /* Completes the round in flight, or else a new one. */

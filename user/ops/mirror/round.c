@@ -27,6 +27,17 @@ static int fail_diverged(struct peer *p)
 			    mirror_role_words[p->role], volume);
 }
 
+/* A stalled "mirror add" may have replaced a secondary that has received nothing. */
+int round_repair_peer(struct peer *p, int err)
+{
+	const struct xbd_book_mirror *m = &p->side->state;
+
+	if (err != -XBD_EEXISTS || !GUARD(ROUND_CREATES_AGAIN, uuid_zero(&m->common.id)))
+		return err;
+	peer_close(p);
+	return side_confirm(p->side) ?: peer_create(p);
+}
+
 int round_greet(struct peer *p)
 {
 	struct side *s = p->side;
@@ -38,12 +49,7 @@ int round_greet(struct peer *p)
 		peer_close(p);
 		err = peer_call(p, VERB_OPEN, &told);
 	}
-	/* A stalled "mirror add" may have replaced a secondary that has received nothing. */
-	if (err == -XBD_EEXISTS && GUARD(ROUND_CREATES_AGAIN, uuid_zero(&told.common.id))) {
-		peer_close(p);
-		err = side_confirm(s) ?: peer_create(p);
-	}
-	err = err ?: side_confirm(s);
+	err = round_repair_peer(p, err) ?: side_confirm(s);
 	if (!err && memcmp(&told, &s->state, XBD_MIRROR_HEAD))
 		return side_fail_changed(s);
 	if (!err && GUARD(ROUND_NOTICES_PROMOTION, p->generation > told.generation))

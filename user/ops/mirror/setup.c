@@ -145,11 +145,24 @@ static int find_mirrored(struct cluster *cl, const struct group_names *volumes, 
 	return err;
 }
 
+/* Only a new way must work: other settings can change while the other site is away. */
+static int probe_peer(struct peer *p, const struct xbd_book_mirror *m, bool has_new_way)
+{
+	bool is_new = m->role == XBD_ROLE_PRIMARY && uuid_zero(&m->common.id);
+	int err = has_new_way || is_new ? peer_call(p, VERB_PROBE, m) : 0;
+
+	if (is_new && err == -XBD_EEXISTS && !(err = round_repair_peer(p, err))) {
+		peer_close(p); /* it has taken the stored way */
+		err = peer_call(p, VERB_PROBE, m);
+	}
+	return has_new_way ? err : 0;
+}
+
 static int change_settings(struct peer *p, const struct mirror_settings *set)
 {
 	struct side *s = p->side;
 	struct xbd_book_mirror m = apply_settings(s->state, set);
-	int err = set->via ? peer_call(p, VERB_PROBE, &m) : 0;
+	int err = probe_peer(p, &m, set->via);
 
 	if (err == -ERR_PEER_UNREACHABLE && !s->state.via[0]) /* as after a failover */
 		cluster_note(s->cl, "the way back is set, but could not be checked: %s",

@@ -19,6 +19,7 @@ struct ledger_create {
 	struct xbd_uuid snapshot; /* zero = the id of the change */
 	struct xbd_uuid group;	  /* if not zero, it waits for ledger_steer_group */
 	uint64_t time_ns;
+	uint64_t size;	/* 0 = the volume's; if it is less, the volume has only zeroes beyond it */
 	uint32_t flags; /* XBD_SNAPSHOT_* */
 	uint32_t block; /* out */
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "base/uuid.h"
 #include "engine/book/bases.h"
 #include "engine/book/changes.h"
@@ -17,7 +18,7 @@ static int write_snapshot(struct ledger *l, const struct ledger_create *create,
 		.id = create->snapshot,
 		.group = create->group,
 		.time_ns = create->time_ns,
-		.size = take->size,
+		.size = min_u64(take->size, create->size ?: UINT64_MAX),
 		.nshards = take->nshards,
 		.base = head ? head->base : 0,
 	};

@@ -210,9 +210,10 @@ static int begin(struct receiver *x)
 static int finish(struct receiver *x)
 {
 	const struct xbd_stream_header *h = x->header;
-	struct ledger_receive change = {.change.kind = &ledger_receive_kind,
-					.keys = h->keys,
-					.create = {.snapshot = h->snapshot, .time_ns = h->time_ns}};
+	struct ledger_receive change = {
+		.change.kind = &ledger_receive_kind,
+		.keys = h->keys,
+		.create = {.snapshot = h->snapshot, .time_ns = h->time_ns, .size = h->size}};
 	const struct xbd_book_mirror *m = ledger_get_mirror(x->target->vol.ledger);
 
 	/* Within a round, the note tells at which snapshot the volume is. */

@@ -2,6 +2,7 @@
 #include "ops/volume/clone.h"
 
 #include "base/guard.h"
+#include "base/minmax.h"
 #include "base/plural.h"
 #include "control/query/ancestry.h"
 #include "control/query/view_plan.h"
@@ -199,7 +200,7 @@ static int load_source(struct op *op, const char *parent, const struct xbd_uuid 
 			.block = b->block, .volume = v.uuid, .snapshot = *id};
 
 		if (uuid_equal(&b->snapshot.id, id) && !(b->snapshot.flags & XBD_SNAPSHOT_HIDDEN) &&
-		    b->snapshot.size <= op->v.size && v.encrypted == op->v.encrypted &&
+		    v.encrypted == op->v.encrypted &&
 		    (!meta_is_clone(&op->v) || uuid_equal(&op->v.origin.volume, &v.uuid)))
 			return view_plan_load_base(op->cl, &base, out);
 	}
@@ -215,6 +216,8 @@ static int link_locked(struct op *op, const struct view_plan *source)
 	int err = describe_base(&op->owner, source, &base);
 
 	json_object_del(base, "keys");
+	/* Earlier releases gave a copied snapshot the size of the grown volume. */
+	json_object_set_new(base, "size", json_integer((json_int_t)min_u64(s->size, op->v.size)));
 	op->v.origin = (struct meta_origin){.volume = source->v.uuid, .id = s->id};
 	memcpy(op->v.origin.snapshot, s->name, sizeof(op->v.origin.snapshot));
 	commit_put_volume(&c, &op->v);

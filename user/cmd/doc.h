@@ -25,6 +25,8 @@ struct page_text {
 /* Ended by NULL. */
 extern const struct page_text page_texts[];
 
+/* The commands for daily work, on one screen. */
+void doc_everyday(FILE *f);
 /* All commands in short. */
 void doc_overview(FILE *f);
 /* One command: usage, explanation, options, examples. */

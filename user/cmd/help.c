@@ -152,6 +152,25 @@ bool doc_group(FILE *f, const char *word)
 	return true;
 }
 
+void doc_everyday(FILE *f)
+{
+	static const char *const everyday[] = {"status",	 "df",
+					       "events",	 "volume list",
+					       "volume create",	 "volume resize",
+					       "volume delete",	 "map",
+					       "volume publish", "snapshot create",
+					       "snapshot list",	 "node list",
+					       "node join",	 "node maintenance",
+					       "cluster list",	 "cluster upgrade"};
+
+	fputs("usage: xbd COMMAND [...]\n\n", f);
+	for (size_t i = 0; i < sizeof(everyday) / sizeof(*everyday); i++)
+		fprintf(f, "  %-18s%s\n", everyday[i], cmd_find(everyday[i])->text);
+	fputs("\n\"xbd help --all\" lists all commands, and \"xbd help COMMAND\" describes one.\n"
+	      "See also xbd(1) and xbd(7).\n",
+	      f);
+}
+
 void doc_overview(FILE *f)
 {
 	fputs("usage: xbd COMMAND [...]\n\n"

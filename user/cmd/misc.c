@@ -125,7 +125,7 @@ int cmd_help(struct cli *c)
 	char words[128];
 
 	if (!c->line.nargs) {
-		doc_overview(stdout);
+		(cmd_opt(&c->line, "all") ? doc_overview : doc_everyday)(stdout);
 		return CMD_OK;
 	}
 	snprintf(words, sizeof(words), "%s%s%s", c->line.arg[0], c->line.nargs > 1 ? " " : "",
@@ -134,6 +134,7 @@ int cmd_help(struct cli *c)
 	if (cmd)
 		doc_command(stdout, cmd);
 	else if (c->line.nargs > 1 || !doc_group(stdout, words))
-		return cli_error(c, -XBD_ENOTFOUND, "no command \"%s\"; see \"xbd help\"", words);
+		return cli_error(c, -XBD_ENOTFOUND, "no command \"%s\"; see \"xbd help --all\"",
+				 words);
 	return CMD_OK;
 }

@@ -296,9 +296,12 @@ static const struct cmd_opt opts_snapshot_unschedule[] = {
 
 static const struct cmd_opt opts_volume_delete[] = {
 	FLAG("with-snapshots", "delete the volume's snapshots, too"),
+	FLAG("yes", "do not ask for confirmation on a terminal"),
 	FLAG("force", "continue without a majority; replicas are freed when their nodes are back"),
 	{NULL},
 };
+
+static const struct cmd_opt opts_help[] = {FLAG("all", "list all commands, by task"), {NULL}};
 
 static const struct cmd_opt opts_export[] = {
 	FLAG("wait", "do not take over; wait until the current owner closes the volume or is "

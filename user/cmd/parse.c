@@ -138,7 +138,7 @@ bool cmd_is_group(const char *word)
 	return false;
 }
 
-/* The word nearest to `word` among first words (group "") or second words of a group. */
+/* The nearest to `word` among first words (group "") or second words. An abbreviation wins. */
 static const char *nearest_word(const char *group, const char *word, char *buf, size_t size)
 {
 	unsigned best = SUGGEST_MAX + 1;
@@ -146,13 +146,17 @@ static const char *nearest_word(const char *group, const char *word, char *buf, 
 
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
 		const char *words = cmd_in_group(&cmd_table[i], group);
+		unsigned distance;
 
 		if (!words)
 			continue;
 		snprintf(candidate, sizeof(candidate), "%.*s", (int)strcspn(words, " "), words);
-		if (text_distance(candidate, word) >= best)
+		distance = *word && !strncmp(candidate, word, strlen(word))
+				   ? 0
+				   : text_distance(candidate, word);
+		if (distance >= best)
 			continue;
-		best = text_distance(candidate, word);
+		best = distance;
 		snprintf(buf, size, "%s", candidate);
 	}
 	return best <= SUGGEST_MAX ? buf : NULL;
@@ -173,16 +177,45 @@ static void group_words(const char *group, char *buf, size_t size)
 	}
 }
 
+/* What other products call a command. The first match counts; a NULL word matches any. */
+static const struct synonym {
+	const char *first, *second, *command;
+} synonyms[] = {
+	{"ls", NULL, "volume list"},
+	{"list", NULL, "volume list"},
+	{"create", NULL, "volume create"},
+	{"rm", NULL, "volume delete"},
+	{"top", NULL, "stats"},
+	{"import", NULL, "volume create"},
+	{"disk", "add", "node join"},
+	{"disk", "remove", "node drain"},
+	{"disk", NULL, "node list"},
+	{"host", "list", "cluster list"},
+	{"host", "add", "cluster join"},
+	{"host", "remove", "cluster remove"},
+	{"volume", "ls", "volume list"},
+	{"volume", "remove", "volume delete"},
+	{"volume", "rm", "volume delete"},
+	{"volume", "destroy", "volume delete"},
+	{"volume", "snapshot", "snapshot create"},
+	{"snapshot", "remove", "snapshot delete"},
+	{"snapshot", "restore", "snapshot rollback"},
+};
+
 static int unknown_word(struct parse *p)
 {
-	const char *first = p->word[0], *near;
+	const char *first = p->word[0], *second = p->nwords > 1 ? p->word[1] : "", *near;
 	char buf[32], all[256];
 
+	for (const struct synonym *s = synonyms; s < synonyms + sizeof(synonyms) / sizeof(*s); s++)
+		if (!strcmp(s->first, first) && (!s->second || !strcmp(s->second, second)))
+			return REFUSE(p, "no command \"%s%s%s\"; did you mean \"%s\"?", first,
+				      s->second ? " " : "", s->second ?: "", s->command);
 	if (!cmd_is_group(first)) {
 		near = nearest_word("", first, buf, sizeof(buf));
 		if (near)
 			return REFUSE(p, "no command \"%s\"; did you mean \"%s\"?", first, near);
-		return REFUSE(p, "no command \"%s\"; see \"xbd help\"", first);
+		return REFUSE(p, "no command \"%s\"; see \"xbd help --all\"", first);
 	}
 	group_words(first, all, sizeof(all));
 	if (p->nwords < 2)

@@ -309,7 +309,7 @@ struct cmd_arg {
 	  "check and repair an offline store (fsck)", ARG("PATH", FILE))                           \
 	X(version, "version", JSON, NULL,                                                          \
 	  "show the versions of xbd, its libraries and the kernel")                                \
-	X(help, "help", TEXT, NULL, "show help for a command", OPTIONAL("WORD", WORD),             \
+	X(help, "help", TEXT, opts_help, "show help for a command", OPTIONAL("WORD", WORD),        \
 	  OPTIONAL("WORD", WORD))
 
 /*

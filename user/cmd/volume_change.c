@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* volume resize, standby, handover, delete, rename and rekey */
+#include <strings.h>
 #include <unistd.h>
 
 #include "cmd/cluster.h"
@@ -142,15 +143,38 @@ static int close_unless_mapped(struct cluster *cl, const char *volume)
 			    device.name, volume);
 }
 
+/* Scripts and pipelines are never asked. Nor is anybody, for a volume that does not exist. */
+static bool confirm_deletion(struct cli *c, const char *name)
+{
+	AUTO(meta_volume) v = {0};
+	char answer[16];
+	bool exists;
+
+	if (cmd_opt(&c->line, "yes") || c->line.json || !isatty(STDIN_FILENO) ||
+	    !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
+		return true;
+	exists = cluster_open(&c->cluster, false) ||
+		 cluster_get_volume(&c->cluster, name, &v) != -XBD_ENOTFOUND;
+	cluster_close(&c->cluster); /* the answer may take long */
+	if (!exists)
+		return true;
+	fprintf(stderr, "delete volume %s and all of its data? [y/N] ", name);
+	return fgets(answer, sizeof(answer), stdin) &&
+	       (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n"));
+}
+
 int cmd_volume_delete(struct cli *c)
 {
 	const char *name = c->line.arg[0];
 	unsigned flags = (cmd_opt(&c->line, "force") ? DELETE_FORCE : 0) |
 			 (cmd_opt(&c->line, "with-snapshots") ? DELETE_SNAPSHOTS : 0);
 	char kept_as[XBD_NAME_MAX + 1] = "";
-	int err = close_unless_mapped(&c->cluster, name)
-			  ?: mirror_delete_volume(&c->cluster, name, flags, kept_as);
+	int err;
 
+	if (!confirm_deletion(c, name))
+		return cli_error(c, -EINTR, "not confirmed: volume %s stays", name);
+	err = close_unless_mapped(&c->cluster, name)
+		      ?: mirror_delete_volume(&c->cluster, name, flags, kept_as);
 	if (cli_result(c, err) && err == -ENOTCONN)
 		cli_note("volume %s remains in the metadata; fix the problem and delete it again; "
 			 "--force skips nodes that are down",

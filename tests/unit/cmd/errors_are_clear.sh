@@ -167,6 +167,12 @@ ok 'no nodes' node list
 ok '"volumes": []' volume list --json
 ok 'usage: xbd volume create' help volume create
 ok 'volume resize NAME' volume --help
+ok 'store format' help --all
+ok 'volume create' help
+awk 'NR > 23 || length > 80 { exit 1 }' "$dir/out" || {
+	echo "FAIL: xbd help does not fit on a screen"
+	bad=1
+}
 
 # "config check FILE" refuses what commands and daemons refuse.
 # checked STATUS TEXT SETTINGS

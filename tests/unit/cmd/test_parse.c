@@ -84,6 +84,10 @@ static void test_bad(void **state)
 		"create, list, info, resize, set, clone, flatten, discard-lost, rekey, prune-keys, "
 		"rename, move, standby, handover, publish, unpublish, probe, delete");
 	refused("volume crate v --size 1G", "did you mean \"volume create\"");
+	refused("snap", "did you mean \"snapshot\"");
+	refused("ls", "did you mean \"volume list\"");
+	refused("disk add /dev/sdb", "no command \"disk add\"; did you mean \"node join\"");
+	refused("volume remove v", "did you mean \"volume delete\"");
 	refused("volume frobnicate", "create, list");
 	refused("volume create --size 1G", "NAME is missing");
 	refused("volume create v", "--size SIZE is missing");

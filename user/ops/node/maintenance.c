@@ -166,8 +166,12 @@ static int change_machine(struct cluster *cl, const struct cluster_view *w, stru
 	bool records;
 	int err = 0;
 
+	for (size_t i = 0; !named && i < w->nodes.n; i++)
+		if (*m->node && !strcmp(w->nodes.node[i].host, m->node))
+			named = &w->nodes.node[i];
 	if (!named)
-		return cluster_fail(cl, -XBD_ENOTFOUND, "no node \"%s\"; see \"xbd node list\"",
+		return cluster_fail(cl, -XBD_ENOTFOUND,
+				    "no node \"%s\", and no such host; see \"xbd node list\"",
 				    m->node);
 	host = w->stores[named - w->nodes.node].host;
 	if (!m->end)

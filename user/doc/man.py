@@ -25,6 +25,8 @@ PAGES = {
     "xbd-csi(8)": ("kubernetes.md", "xbd volumes for Kubernetes"),
     "libxbd(3)": ("libxbd.md", "C library for asynchronous I/O on xbd volumes, without NBD"),
 }
+# Guides that follow the source of a page other than xbd(7).
+APPENDICES = {"kubernetes-reference.md": "xbd-csi(8)"}
 LINK = re.compile(r"\[([^]]+)\]\(([^)#\s]*)#?([^)\s]*)\)")
 LOWDOWN = ["lowdown", "-tman", "--out-no-smarty", "--parse-no-autolink", "--parse-no-intraemph",
            "--parse-no-super", "--parse-no-metadata"]
@@ -51,7 +53,8 @@ def headings(text: str) -> dict[str, str]:
 
 
 def page_of(guide: str) -> str:
-    return next((page for page, (source, _) in PAGES.items() if source == guide), "xbd(7)")
+    pages = {source: page for page, (source, _) in PAGES.items()} | APPENDICES
+    return pages.get(guide, "xbd(7)")
 
 
 def guides_of(page: str) -> list[str]:

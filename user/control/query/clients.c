@@ -10,6 +10,11 @@ int clients_load(struct cluster *cl, struct meta_clients *out)
 	return cluster_open(cl, false) ?: cluster_result(cl, meta_clients_get(cl->meta, out));
 }
 
+static const char *name_first(const json_t *grant)
+{
+	return json_string_value(json_array_get(json_object_get(grant, "clients"), 0)) ?: "";
+}
+
 const char *clients_name_user(struct cluster *cl, const struct meta_volume *v, bool *is_shared,
 			      char name[XBD_NAME_MAX + 1])
 {
@@ -19,8 +24,7 @@ const char *clients_name_user(struct cluster *cl, const struct meta_volume *v, b
 				      : NULL;
 
 	*is_shared = json_is_true(json_object_get(grant, "shared"));
-	snprintf(name, XBD_NAME_MAX + 1, "%s",
-		 json_string_value(json_array_get(json_object_get(grant, "clients"), 0)) ?: "");
+	snprintf(name, XBD_NAME_MAX + 1, "%s", name_first(grant));
 	return name;
 }
 
@@ -36,10 +40,12 @@ int clients_check_local(struct cluster *cl, const struct meta_volume *v)
 
 int clients_check_unpublished(struct cluster *cl, const struct meta_volume *v)
 {
-	char client[XBD_NAME_MAX + 1];
+	AUTO(meta_clients) all = {0};
+	int err = clients_load(cl, &all);
+	const char *client = err ? "" : name_first(meta_clients_find_grant(all.record, &v->uuid));
 
-	if (!*clients_name_user(cl, v, &(bool){false}, client))
-		return 0;
+	if (!*client)
+		return err;
 	return cluster_fail(cl, -EBUSY,
 			    "volume %s is published to client %s: unmount it there, and run \"xbd "
 			    "volume unpublish %s %s\" first",
@@ -64,7 +70,7 @@ static json_t *list_paths(const char *tag, json_t *portals, const char *state)
 
 	json_object_foreach(portals, host, report)
 	{
-		if (portal_count_paths(report, state, tag))
+		if (portal_has_path(report, state, tag))
 			json_array_append_new(hosts, json_string(host));
 	}
 	return hosts;

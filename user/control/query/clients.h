@@ -17,7 +17,7 @@ const char *clients_name_user(struct cluster *cl, const struct meta_volume *v, b
 			      char name[XBD_NAME_MAX + 1]);
 /* -ERR_UNSAFE: a client outside the cluster has the volume to itself. */
 int clients_check_local(struct cluster *cl, const struct meta_volume *v);
-/* -EBUSY: it has a client outside the cluster, connected or not. */
+/* -EBUSY: it has a client outside the cluster, connected or not. Also fails if that is unknown. */
 int clients_check_unpublished(struct cluster *cl, const struct meta_volume *v);
 
 /* NULL: it was deleted. */

@@ -50,12 +50,12 @@ void portal_name_path(const char *client, const char *volume_uuid, char tag[PORT
 		 crc32c(crc32c(0, client, strlen(client)), volume_uuid, strlen(volume_uuid)));
 }
 
-unsigned portal_count_paths(const json_t *report, const char *state, const char *tag)
+bool portal_has_path(const json_t *report, const char *state, const char *tag)
 {
 	const json_t *tags = json_object_get(json_object_get(report, "paths"), state);
-	unsigned n = 0;
 
 	for (size_t at = 0; at + PORTAL_TAG_LEN <= json_string_length(tags); at += PORTAL_TAG_LEN)
-		n += !memcmp(json_string_value(tags) + at, tag, PORTAL_TAG_LEN);
-	return n;
+		if (!memcmp(json_string_value(tags) + at, tag, PORTAL_TAG_LEN))
+			return true;
+	return false;
 }

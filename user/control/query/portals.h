@@ -22,6 +22,6 @@ const char *portal_explain(const json_t *report);
 
 /* A report lists paths by state, as texts of such tags without a separator. */
 void portal_name_path(const char *client, const char *volume_uuid, char tag[PORTAL_TAG_LEN + 1]);
-unsigned portal_count_paths(const json_t *report, const char *state, const char *tag);
+bool portal_has_path(const json_t *report, const char *state, const char *tag);
 
 #endif

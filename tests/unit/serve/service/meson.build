@@ -8,7 +8,8 @@ test('service-visit', executable('test_service_visit', 'test_visit.c', dependenc
 foreach name : ['volumes_open_on_demand', 'crashes_stay_local', 'clients_stay_connected', 'a_mirror_fails_over']
     test('service-' + name, find_program(name), args: [xbd, xbdd], suite: 'unit', timeout: 180)
 endforeach
-foreach name, scenarios : {'serve': ['requests', 'failover', 'sharing'], 'admit': ['access', 'revocation', 'nbd']}
+foreach name, scenarios : {'serve': ['requests', 'failover', 'sharing', 'damaged_record'],
+    'admit': ['access', 'revocation', 'nbd']}
     test('service-portals_' + name + '_clients', find_program('volumes_are_published'), args: [xbd, xbdd, scenarios],
         suite: slow_unit, timeout: 240)
 endforeach

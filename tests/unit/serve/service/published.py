@@ -267,6 +267,17 @@ def nbd():
     xbd("volume probe guest", "offers volume guest over TCP")
 
 
+def damaged_record():
+    publish("unknown", "user")
+    os.rename(f"{DIR}/meta/clients", f"{DIR}/clients")
+    with open(f"{DIR}/meta/clients", "w", encoding="ascii") as record:
+        record.write("damaged")
+    for line in "volume delete unknown", "volume standby unknown --none":
+        xbd(line, "meta/clients")
+    os.rename(f"{DIR}/clients", f"{DIR}/meta/clients")
+    xbd("volume delete unknown", "published to client user")
+
+
 for scenario in sys.argv[5:]:
     globals()[scenario]()
     print(scenario, "passes", flush=True)

@@ -57,23 +57,29 @@ static bool is_confirmed(const struct offer *o)
 	       parcel_number(o->paths, "confirmed") == parcel_number(o->grants, "number");
 }
 
-static json_t *list_paths(const struct service *s)
+/* *room: how many more tags the report takes. NULL = there are none. */
+static json_t *tag_paths(const struct service *s, const char *state, unsigned *room)
 {
-	json_t *by_state = json_object();
-	char tag[PORTAL_TAG_LEN + 1];
-	unsigned n = 0;
+	char tags[TAGS_MAX * PORTAL_TAG_LEN + 1];
+	size_t n = 0;
 
 	FOR_OFFERS (o, s)
-		FOR_ITEMS (path, json_object_get(o->paths, "paths")) {
-			const char *state = get_text(path, "state");
+		FOR_ITEMS (path, json_object_get(o->paths, "paths"))
+			if (n < *room && !strcmp(get_text(path, "state"), state))
+				portal_name_path(get_text(path, "client"), o->uuid,
+						 tags + n++ * PORTAL_TAG_LEN);
+	*room -= (unsigned)n;
+	return n ? json_string(tags) : NULL;
+}
 
-			portal_name_path(get_text(path, "client"), o->uuid, tag);
-			if (n++ < TAGS_MAX)
-				json_object_set_new(
-					by_state, state,
-					json_sprintf("%s%s", get_text(by_state, state), tag));
-		}
-	return by_state;
+static json_t *list_paths(const struct service *s)
+{
+	unsigned room = TAGS_MAX;
+	json_t *active = tag_paths(s, "active", &room);
+	json_t *nbd = tag_paths(s, "nbd", &room);
+
+	return json_pack("{s:o*, s:o*, s:o*}", "active", active, "nbd", nbd, "standby",
+			 tag_paths(s, "standby", &room));
 }
 
 static json_t *list_refusals(const struct portal *p)

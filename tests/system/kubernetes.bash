@@ -25,11 +25,15 @@ kubectl() {
 }
 
 kubernetes_end() {
+	local m
 	set +e
 	if [ "$1" != 0 ] && [ "$1" != 77 ]; then
 		kubectl get nodes,pods,pdb,volumeattachments -A -o wide
 		kubectl events -A | tail -n 30
 		tail -n 4 "$machines"/*/root/var/log/pods/*/*/*.log
+		for m in 1 2; do
+			machine_run $m systemctl status --no-pager --full --lines 30 kubelet containerd
+		done
 	fi
 	kill -KILL "${plane_pids[@]}"
 	machines_end "$1"

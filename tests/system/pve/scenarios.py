@@ -110,6 +110,25 @@ def space():
     single.call("free_image", disk)
 
 
+def classes():
+    def find_nodes(storage, disk):
+        return [m["node"] for m in json.loads(one.run("xbd", "--json", "volume", "info", f"{storage}.{disk}"))["shards"][0]["members"]]
+
+    total = one.call("status")
+    for node, kind in ("node1", "ssd"), ("node2", "hdd"):
+        one.run("xbd", "node", "set", node, "--class", kind)
+    slow = Host(one.directory, "slow", {"xbd-replicas": 1, "xbd-class": "hdd"})
+    expect(abs(slow.call("status") - total) < MIB, True, "capacity of the class")
+    base = slow.call("create_base", slow.call("alloc_image", 100, "raw", None, 4))
+    slow.settings["xbd-class"] = "ssd"
+    clone = slow.call("clone_image", base, 101)
+    expect((find_nodes("slow", base), find_nodes("slow", clone)), (["node2"], ["node1"]), "nodes of the template and its clone")
+    for disk in clone, base:
+        slow.call("free_image", disk)
+    for node in "node1", "node2":
+        one.run("xbd", "node", "set", node, "--class", "none")
+
+
 def space_in_an_outage():
     pair = Host(one.directory, "pair", {"xbd-replicas": 2})
     drained, down, last = sorted(json.loads(one.run("xbd", "--json", "df"))["nodes"], key=lambda n: n["provisioned"])

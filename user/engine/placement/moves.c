@@ -20,8 +20,7 @@
 	     (s) < (p)->task->shards + (p)->task->nshards; (s)++)
 
 /* The stores of one class; for class 0, all of them. */
-struct class
-{
+struct class_stores {
 	enum place_apart possible[XBD_REPLICAS_MAX + 1]; /* by number of copies */
 	bool is_known;					 /* ... that is filled in */
 	unsigned __int128 used, weight;			 /* of its shards; of its targets */
@@ -33,11 +32,11 @@ struct plan {
 	struct place_targets targets;
 	struct place_move *moves;
 	uint32_t n;
-	bool *has_step;		 /* by shard */
-	uint64_t *share;	 /* by store: blocks that it should have in `used` */
-	uint64_t *given, *taken; /* by store: blocks of `used` that planned moves take and add */
-	uint64_t *freed;	 /* by store: blocks with data that are about to leave it */
-	struct class *class;	 /* by number */
+	bool *has_step;		    /* by shard */
+	uint64_t *share;	    /* by store: blocks that it should have in `used` */
+	uint64_t *given, *taken;    /* by store: blocks of `used` that planned moves take and add */
+	uint64_t *freed;	    /* by store: blocks with data that are about to leave it */
+	struct class_stores *class; /* by number */
 	struct place_store *of_class; /* scratch space */
 };
 
@@ -59,7 +58,7 @@ static uint32_t wanted_copies(const struct place_shard *s)
 static enum place_apart possible_distance(const struct plan *p, const struct place_shard *s,
 					  uint32_t copies)
 {
-	struct class *c = &p->class[s->class];
+	struct class_stores *c = &p->class[s->class];
 	uint32_t n = 0;
 
 	if (c->is_known)
@@ -351,7 +350,7 @@ static void relieve_stores(struct plan *p)
 				move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_FULL);
 }
 
-static uint64_t count_share(const struct class *c, const struct place_store *s)
+static uint64_t count_share(const struct class_stores *c, const struct place_store *s)
 {
 	return c->weight ? (uint64_t)(c->used * s->weight / c->weight) : 0;
 }
@@ -359,7 +358,7 @@ static uint64_t count_share(const struct class *c, const struct place_store *s)
 /* A store has its share of the shards of its class, and of those without a class. */
 static void compute_shares(struct plan *p)
 {
-	struct class *all = p->class;
+	struct class_stores *all = p->class;
 
 	for (const struct place_store *s = p->stores; s < p->stores + p->task->nstores; s++) {
 		all->used += is_target(s) ? s->used : 0;
@@ -458,7 +457,7 @@ int place_plan_moves(struct place_task *t, struct place_move *moves)
 		.given = calloc(t->nstores + 1, sizeof(uint64_t)),
 		.taken = calloc(t->nstores + 1, sizeof(uint64_t)),
 		.freed = calloc(t->nstores + 1, sizeof(uint64_t)),
-		.class = calloc(t->nstores + 2, sizeof(struct class)),
+		.class = calloc(t->nstores + 2, sizeof(struct class_stores)),
 		.of_class = calloc(t->nstores + 1, sizeof(struct place_store)),
 	};
 	bool ok = p.targets.pool && p.targets.holds && p.has_step && p.share && p.given &&

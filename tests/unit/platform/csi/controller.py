@@ -114,6 +114,25 @@ def test_parameters_reach_the_volume():
               **creation("plain", 0, volume_content_source={"volume": {"id": "secret"}}))
 
 
+def test_class_of_disks_reaches_volumes_and_clones():
+    def find_nodes(volume):
+        return [m["node"] for m in xbd("volume", "info", volume)["shards"][0]["members"]]
+
+    for node, kind in ("n1", "ssd"), ("n2", "hdd"):
+        xbd("node", "set", node, "--class", kind)
+    try:
+        slow, fast = (pairs(**{"replicas": 1, "class": kind}) for kind in ("hdd", "ssd"))
+        assert d.call("GetCapacity", parameters=slow).value == xbd("df")["nodes"][1]["free"]
+        d.twice("CreateVolume", **creation("cold", parameters=slow))
+        d.twice("CreateVolume", **creation("hot", parameters=fast, volume_content_source={"volume": {"id": "cold"}}))
+        assert (find_nodes("cold"), find_nodes("hot")) == (["n2"], ["n1"])
+        d.refuses("ALREADY_EXISTS", "CreateVolume", **creation("cold", parameters=fast))
+        d.refuses("RESOURCE_EXHAUSTED", "CreateVolume", **creation("v", parameters=pairs(**{"class": "hdd"})))
+    finally:
+        for node in "n1", "n2":
+            xbd("node", "set", node, "--class", "none")
+
+
 def test_attributes_class_changes_replicas_and_limits():
     def describe():
         v = xbd("volume", "info", "tuned")

@@ -12,8 +12,8 @@ Usage: scripts/bench frontends [--rounds N] [--seconds S] [--way LIST] [--json] 
                     daemon    the same client, and qemu-storage-daemon between it and xbd's NBD
                     nbd       fio with its NBD engine
                     nbdkit    the same client, and nbdkit's memory plugin instead of xbd
-  --vm            instead, count the instructions per request of fio on a device of xbd map, with ublk and with NBD. The
-                  VM has one CPU and runs fio and the export; three nodes run outside
+  --vm            instead, count the instructions per request of fio on a device of xbd map, with ublk and with NBD, and on
+                  an NVMe/TCP disk. The VM has one CPU and runs fio and the export service; three nodes run outside
   --qemu          with --vm, count those of qemu-img bench at depths 1 and 16: on a device of xbd map --guest with
                   io_uring, and with QEMU's own NBD client
   --kernel NAME   see tests/vm/run --help (default: 6.12)
@@ -38,9 +38,10 @@ from instructions_bench import Machine, outside_volume, started, wait_until
 from instructions_profile import print_profile
 
 WAYS = ("library", "vhost", "daemon", "nbd", "nbdkit")
-RATIOS = [("vhost", "library"), ("vhost", "daemon"), ("nbd", "nbdkit"), ("ublk", "nbd")]
+RATIOS = [("vhost", "library"), ("vhost", "daemon"), ("nbd", "nbdkit"), ("ublk", "nbd"), ("nvme", "nbd")]
 LOADS = ("randwrite", "randread")
 QEMU_LOADS = {f"{rw} depth {depth}": (rw, depth) for rw in LOADS for depth in (1, 16)}
+NQN = "nqn.2014-08.org.nvmexpress:uuid:00000000-0000-4000-8000-000000000001"
 STRIDE = 4096 * 10007  # qemu-img bench has no random pattern
 Rows = dict[str, list[Row]]
 
@@ -107,8 +108,9 @@ def measure_lab(ways: list[str], rounds: int, seconds: int, directory: str) -> R
     return rows
 
 
-def format_fio(rw: str, requests: int) -> str:
-    return (f"fio --name=bench --filename=/dev/xbd/outside --direct=1 --ioengine=io_uring --iodepth=32 --rw={rw} "
+def format_fio(rw: str, driver: str, requests: int) -> str:
+    disk = "/dev/nvme0n1" if driver == "nvme" else "/dev/xbd/outside"
+    return (f"fio --name=bench --filename={disk} --direct=1 --ioengine=io_uring --iodepth=32 --rw={rw} "
             f"--bs=4k --norandommap --gtod_reduce=1 --io_size={4 * requests}k")
 
 
@@ -132,15 +134,27 @@ def count_request(vm: Machine, command: Callable[[int], str], requests: int, nam
     return {"instructions": (counts[1] - counts[0]) / requests}
 
 
+def connect_nvme(vm: Machine) -> None:
+    """Without digests, which NBD does not have either."""
+    client = json.loads(vm.guest(f"on n1 xbd --config $config volume publish outside bench --nqn {NQN} --no-secret "
+                                 "--address 127.0.0.1 --json 2>$run/said || { cat $run/said; false; }"))
+    vm.guest(f"modprobe nvme-tcp; echo transport=tcp,traddr=127.0.0.1,hostnqn={NQN},hostid={NQN[-36:]},keep_alive_tmo=60,"
+             f"nqn={NQN[:-36]}{client['volumes'][0]['uuid']} | on n1 tee /dev/nvme-fabrics; wait_until 60 test -b /dev/nvme0n1")
+
+
 def count_driver(vm: Machine, driver: str, by_qemu: bool) -> Iterator[tuple[str, Row]]:
-    is_mapped = driver == "ublk" or not by_qemu
+    is_mapped = driver == "ublk" or (driver == "nbd" and not by_qemu)
+    if driver == "nvme":
+        connect_nvme(vm)
     if is_mapped:
         vm.guest(f"xbd --config $config map outside --driver {driver} {'--guest' if by_qemu else ''}")
     for load in QEMU_LOADS if by_qemu else LOADS:
-        command = partial(format_qemu, load, driver) if by_qemu else partial(format_fio, load)
+        command = partial(format_qemu, load, driver) if by_qemu else partial(format_fio, load, driver)
         yield f"{load}, {driver}", count_request(vm, command, 1500 if by_qemu else 6000, f"{load}, {driver}")
     if is_mapped:
         vm.guest("xbd --config $config unmap outside")
+    if driver == "nvme":
+        vm.guest("echo 1 >/sys/class/nvme/nvme0/delete_controller; on n1 xbd --config $config volume unpublish outside bench")
 
 
 def measure_vm(kernel: str, rounds: int, lines: int, by_qemu: bool, directory: str) -> Rows:
@@ -150,13 +164,15 @@ def measure_vm(kernel: str, rounds: int, lines: int, by_qemu: bool, directory: s
                  *(["--program", "qemu-img"] if by_qemu else []), "take_commands") as process:
         vm = Machine(directory, process)
         with outside_volume(vm):
-            vm.guest("start_daemon n1 outside xbd --config $config export outside")
+            vm.guest("echo vm >/proc/sys/kernel/hostname; start_daemon n1 service xbd --config $config service run; "
+                     "wait_until 60 test -S $run/outside.nbd")
             if by_qemu:  # so that reads find data
                 vm.guest('qemu-img bench -w --pattern=90 -f raw -c 256 -d 4 -s 128k "nbd+unix:///?socket=$run/outside.nbd"')
-            for driver in ("ublk", "nbd") * rounds:
+            for driver in (("ublk", "nbd") if by_qemu else ("ublk", "nbd", "nvme")) * rounds:
                 for name, row in count_driver(vm, driver, by_qemu):
                     rows.setdefault(name, []).append(row)
-            vm.name_functions("export", "outside")
+            vm.guest("pidof xbd | tr ' ' '\\n' | grep -vx $(cat $run/pid/service) | head -n 1 >$run/pid/worker")
+            vm.name_functions("export", "worker")
         for name, functions in sorted(vm.profiles.get("export", {}).items()):
             print_profile(name, functions, lines)
     return rows

@@ -175,6 +175,7 @@ static void on_step_ended(void *ctx, const struct balance_step *s, int err)
 {
 	struct progress *p = ctx;
 
+	p->c->cluster.has_changed = true;
 	p->ended += err ? 0 : s->bytes;
 	p->printed_ms = p->copied_ms = 0;
 	clear_line(p);
@@ -185,9 +186,12 @@ static void on_step_ended(void *ctx, const struct balance_step *s, int err)
 
 static void on_undone(void *ctx, const char *volume, uint32_t replicas)
 {
-	if (replicas && !((struct progress *)ctx)->c->line.json)
-		printf("volume %s: cancelled the move of %u replica%s\n", volume, replicas,
-		       PLURAL(replicas));
+	struct cli *c = ((struct progress *)ctx)->c;
+
+	c->cluster.has_changed |= replicas != 0;
+	if (replicas)
+		cli_print(c, "volume %s: cancelled the move of %u replica%s\n", volume, replicas,
+			  PLURAL(replicas));
 	fflush(stdout);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/sector.h"
+#include "cmd/changes.h"
 #include "sys/io/file.h"
 
 static const char *find_code(const struct cli *c, int err)
@@ -94,8 +95,12 @@ int cli_list_volumes(struct cli *c, struct meta_volume **v, size_t *n)
 
 int cli_json(struct cli *c, json_t *o)
 {
-	char *text = c->line.json && o ? json_dumps(o, JSON_INDENT(2)) : NULL;
+	char *text;
 
+	if (command_is_change(&c->line) && !json_object_get(o, "progress"))
+		json_object_set_new(o, "changed", json_boolean(command_has_changed(c)));
+	text = c->line.json && o ? json_dumps(o, JSON_INDENT(2)) : NULL;
+	c->has_printed_json = true;
 	json_decref(o);
 	if (c->line.json && !text)
 		return cli_error(c, -ENOMEM, "out of memory, or a name is not valid UTF-8");

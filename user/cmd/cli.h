@@ -16,7 +16,8 @@ struct cli {
 	struct cmd_line line;
 	struct xbd_conf conf;
 	struct cluster cluster; /* open after cli_open() */
-	json_t *error;		/* for --json */
+	bool has_printed_json;
+	json_t *error; /* for --json */
 };
 
 #define X(name, ...) int cmd_##name(struct cli *c);
@@ -75,7 +76,7 @@ void cli_check_manager(struct cli *c, const char *consequence);
 #define cli_table(c, table) ((c)->line.json ? out_free(table) : out_print(table))
 /* For the steps of a long command: with --json, standard output has only the result. */
 #define cli_steps(c) ((c)->line.json ? stderr : stdout)
-/* Prints it with --json, and releases it. */
+/* Prints it with --json, and releases it. The result of a change gets the key "changed". */
 int cli_json(struct cli *c, json_t *o);
 #define cli_pack(c, ...) cli_json(c, json_pack(__VA_ARGS__))
 /* json_pack() an element of an array, or more members of an object. */

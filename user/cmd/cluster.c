@@ -64,6 +64,7 @@ int cli_read_place(struct cli *c, const char **rack, const char **zone)
 
 int cli_site_result(struct cli *c, const struct site *s, int err)
 {
+	c->cluster.has_changed |= s->cl.has_changed;
 	return err ? cli_error(c, err, "%s", s->cl.why) : 0;
 }
 

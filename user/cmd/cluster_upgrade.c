@@ -71,6 +71,7 @@ static void print_result(struct cli *c, const struct upgrade *u, bool has_ended)
 	json_t *restarted = list_daemons(u->restarted, u->dry_run ? "restart" : "restarted", table);
 	json_t *spared = list_daemons(u->plan.spared, "spared", table);
 
+	c->cluster.has_changed |= json_array_size(restarted) != 0;
 	cli_table(c, table);
 	if (has_ended && json_array_size(spared))
 		cli_print(c,

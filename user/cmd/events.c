@@ -3,41 +3,12 @@
 #include "control/commit/events.h"
 
 #include <pwd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/json_text.h"
-#include "cmd/cli.h"
+#include "cmd/changes.h"
 
 #define RECORD_TIMEOUT_MS 2000u
-
-static bool has_word(const char *const *list, const char *word, size_t len)
-{
-	for (; *list; list++)
-		if (strlen(*list) == len && !strncmp(*list, word, len))
-			return true;
-	return false;
-}
-
-/* By exclusion, so that a new verb is recorded unless somebody decides otherwise. */
-static bool changes_cluster(const struct cmd_line *line)
-{
-	static const char *const nouns[] = {"client",  "cluster", "config", "key",	 "manager",
-					    "meta",    "mirror",  "node",   "rebalance", "snapshot",
-					    "receive", "service", "site",   "volume",	 NULL};
-	static const char *const others[] = {"agent", "backup", "check",  "copy",   "info",  "init",
-					     "list",  "load",	"new",	  "offset", "probe", "run",
-					     "serve", "show",	"status", "verify", NULL};
-	const char *words = line->cmd->words, *verb = strchr(words, ' ');
-
-	if (line->cmd->id == CMD_manager)
-		return cmd_opt(line, "pause") || cmd_opt(line, "resume");
-	if (cmd_opt(line, "dry-run") || (line->cmd->id == CMD_receive && cmd_opt(line, "offset")))
-		return false;
-	return line->cmd->id == CMD_cluster_init ||
-	       (has_word(nouns, words, strcspn(words, " ")) &&
-		!(verb && has_word(others, verb + 1, strlen(verb + 1))));
-}
 
 static bool is_own_option(const struct cmd *cmd, const struct cmd_opt *opt)
 {
@@ -76,7 +47,7 @@ void cli_record_command(struct cli *c)
 	const struct passwd *account;
 	json_auto_t *event = NULL;
 
-	if (!changes_cluster(&c->line))
+	if (!command_changes_cluster(&c->line) || !command_has_changed(c))
 		return;
 	if (c->line.cmd->id == CMD_cluster_join) /* it has written the location of the metadata */
 		(void)conf_load(c->line.config, &conf, NULL, 0);
@@ -96,14 +67,11 @@ void cli_record_command(struct cli *c)
 
 static void add_row(struct out *table, const json_t *event)
 {
-	const time_t at = (time_t)json_integer_value(json_object_get(event, "time"));
 	const char *user = get_text(event, "user");
-	char when[32] = "", text[EVENT_TEXT_MAX];
-	struct tm tm;
+	char text[EVENT_TEXT_MAX];
 
-	if (localtime_r(&at, &tm))
-		strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &tm);
-	OUT_ROW(table, when, get_text(event, "kind"),
+	OUT_ROW(table, TIME_CELL(json_integer_value(json_object_get(event, "time"))),
+		get_text(event, "kind"),
 		FORMAT("%s%s%s", user, *user ? "@" : "", get_text(event, "host")),
 		event_clean_text(get_text(event, "text"), text, sizeof(text)));
 }

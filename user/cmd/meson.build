@@ -46,6 +46,7 @@ commands_src = files(
     'bench_cluster.c',
     'bench_report.c',
     'bench_show.c',
+    'changes.c',
     'chart_file.c',
     'cli.c',
     'client.c',

@@ -199,6 +199,7 @@ static const struct cmd_opt opts_volume_create[] = {
 	OPTION("standbys", "HOST,...", OPT_TEXT,
 	       "serve the volume by standbys on these hosts of a managed cluster, now and at every "
 	       "boot"),
+	FLAG("if-missing", "succeed if the volume exists with these options"),
 	OPT_THIN,
 	FLAG("encrypt", "encrypt the data on the exporting host, with AES-256-XTS"),
 	OPT_VOLUME_KEY,

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -14,7 +15,7 @@ struct out {
 	char **cell; /* row by row; the headings come first */
 	size_t n;
 	int width[OUT_COLUMNS_MAX];
-	bool is_right[OUT_COLUMNS_MAX];
+	bool is_right[OUT_COLUMNS_MAX], is_hidden[OUT_COLUMNS_MAX];
 };
 
 const char *out_append(char *text, size_t size, const char *separator, const char *fmt, ...)
@@ -40,6 +41,17 @@ const char *out_format_size(int64_t bytes, char text[SIZE_TEXT_MAX])
 	return bytes < 0 ? "" : text;
 }
 
+const char *out_format_time(int64_t seconds, char text[TIME_CELL_MAX])
+{
+	const time_t time = (time_t)seconds;
+	struct tm tm;
+
+	if (!seconds || !localtime_r(&time, &tm) ||
+	    !strftime(text, TIME_CELL_MAX, "%Y-%m-%dT%H:%M:%S", &tm))
+		return "";
+	return text;
+}
+
 struct out *out_new(const char *const *heads)
 {
 	struct out *o = calloc(1, sizeof(*o));
@@ -48,6 +60,7 @@ struct out *out_new(const char *const *heads)
 	XBD_ASSERT(o && heads[0]);
 	for (; o->cols < OUT_COLUMNS_MAX && heads[o->cols]; o->cols++) {
 		o->is_right[o->cols] = heads[o->cols][0] == '>';
+		o->is_hidden[o->cols] = !*heads[o->cols];
 		row[o->cols] = heads[o->cols] + o->is_right[o->cols];
 	}
 	out_row(o, row);
@@ -75,8 +88,10 @@ void out_print(struct out *o)
 		bool is_last = col + 1 == o->cols;
 		int left = is_last ? 0 : -o->width[col];
 
-		printf("%*s%s", o->is_right[col] ? o->width[col] : left, o->cell[i],
-		       is_last ? "\n" : "  ");
+		XBD_ASSERT(!is_last || !o->is_hidden[col]);
+		if (!o->is_hidden[col])
+			printf("%*s%s", o->is_right[col] ? o->width[col] : left, o->cell[i],
+			       is_last ? "\n" : "  ");
 	}
 	out_free(o);
 }

@@ -13,13 +13,20 @@
 #define FORMAT(...) out_append((char[FORMAT_MAX]){0}, FORMAT_MAX, "", __VA_ARGS__)
 /* "1.5GiB": programs may cut a row at blanks. Empty if negative, which means unknown. */
 #define SIZE_CELL(bytes) out_format_size((int64_t)(bytes), (char[SIZE_TEXT_MAX]){0})
+/* "2027-01-04T02:00:00", in local time. Empty for 0. */
+#define TIME_CELL(seconds) out_format_time((int64_t)(seconds), (char[TIME_CELL_MAX]){0})
+#define TIME_CELL_MAX	   32
 /* Adds an item to the list "a, b" in an array, as far as it fits. */
 #define ADD_ITEM(array, ...) out_append(array, sizeof(array), ", ", __VA_ARGS__)
 const char *out_append(char *text, size_t size, const char *separator, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
+const char *out_format_time(int64_t seconds, char text[TIME_CELL_MAX]);
 const char *out_format_size(int64_t bytes, char text[SIZE_TEXT_MAX]);
 
-/* A table with these headings; one that begins with '>' is aligned to the right. Never NULL. */
+/*
+ * A table with these headings. One that begins with '>' is aligned to the right, and an empty one
+ * hides its column. Never NULL.
+ */
 #define OUT_NEW(...) out_new((const char *[OUT_COLUMNS_MAX]){__VA_ARGS__})
 struct out *out_new(const char *const *heads);
 /* Cells that are empty or omitted are shown as "-". */

@@ -103,20 +103,40 @@ int cmd_snapshot_create(struct cli *c)
 			"take_us", (json_int_t)taken.take_us);
 }
 
-int cmd_snapshot_delete(struct cli *c)
+static int delete_snapshot(struct cli *c, const char *text, json_t *list)
 {
 	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
 	int is_needed;
 
-	if (parse_snapshot(c, c->line.arg[0], volume, name))
-		return CMD_USAGE;
+	(void)parse_snapshot(c, text, volume, name);
 	is_needed = snapshot_delete(&c->cluster, volume, name, read_flags(c));
 	if (is_needed < 0)
 		return cli_result(c, is_needed);
 	cli_print(c, "snapshot %s@%s: deleted%s\n", volume, name,
 		  is_needed ? "; its data stays while a clone or rollback needs it" : "");
-	return cli_pack(c, "{s:s, s:s, s:b, s:b}", "volume", volume, "name", name, "deleted", true,
-			"still_needed", is_needed);
+	PACK_ITEM(list, "{s:s, s:s, s:b, s:b}", "volume", volume, "name", name, "deleted", true,
+		  "still_needed", is_needed);
+	return 0;
+}
+
+/* Like rm, it continues after a failure. */
+int cmd_snapshot_delete(struct cli *c)
+{
+	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
+	json_auto_t *list = json_array();
+	int status = CMD_OK;
+
+	for (unsigned i = 0; i < c->line.nargs; i++)
+		if (parse_snapshot(c, c->line.arg[i], volume, name))
+			return CMD_USAGE;
+	for (unsigned i = 0; i < c->line.nargs; i++)
+		status = delete_snapshot(c, c->line.arg[i], list) ?: status;
+	if (status && json_array_size(list))
+		cli_record_command(c);
+	if (status)
+		return status;
+	return c->line.nargs > 1 ? cli_pack(c, "{s:O}", "snapshots", list)
+				 : cli_json(c, json_incref(json_array_get(list, 0)));
 }
 
 static int set_hold(struct cli *c, bool is_held)

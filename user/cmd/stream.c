@@ -133,6 +133,7 @@ static int abort_receive(struct cli *c, const char *volume)
 	process_catch_stop();
 	if (cli_result(c, stream_abort(&r, &note)))
 		return CMD_FAILED;
+	c->cluster.has_changed = note.magic;
 	if (!note.magic)
 		cli_print(c, "volume %s has no unfinished receive\n", volume);
 	else if (note.from_name[0])
@@ -159,6 +160,7 @@ static int receive_stream(struct cli *c, struct progress *p)
 	if (err)
 		return cli_result(c, err);
 	(void)service_offers(&c->cluster, t->volume); /* the next command may use its socket */
+	c->cluster.has_changed = !r->is_repeated;
 	if (r->is_repeated)
 		cli_print(c, "volume %s already has snapshot %s\n", t->volume, h->name);
 	else

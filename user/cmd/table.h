@@ -184,7 +184,7 @@ struct cmd_arg {
 	X(snapshot_list, "snapshot list", JSON, opts_snapshot_list,                                \
 	  "list snapshots, their state and the space that they hold", OPTIONAL("VOLUME", VOLUME))  \
 	X(snapshot_delete, "snapshot delete", JSON, opts_snapshot_change,                          \
-	  "delete a snapshot and free its space", ARG("VOLUME@NAME", VOLUME))                      \
+	  "delete snapshots and free their space", ARG("VOLUME@NAME...", VOLUME))                  \
 	X(snapshot_hold, "snapshot hold", JSON, opts_snapshot_change,                              \
 	  "protect a snapshot from retention and deletion", ARG("VOLUME@NAME", VOLUME),            \
 	  OPTIONAL("TAG", NONE))                                                                   \

@@ -34,6 +34,7 @@ int cmd_volume_resize(struct cli *c)
 	if (err)
 		return err == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, err);
 	old = r.growth.old_size;
+	c->cluster.has_changed |= r.size != old || r.reconnects;
 	if (r.served == r.size)
 		map_grow(c);
 	if (r.size == old)

@@ -62,7 +62,7 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 		.thin = cmd_opt(line, "thin"),
 		.reserves = cmd_opt(line, "reserve"),
 		.encrypted = cmd_opt(line, "encrypt"),
-		.may_exist = unit_option,
+		.may_exist = unit_option || cmd_opt(line, "if-missing"),
 		.keeps_owner = cmd_opt(line, "keep-owner"),
 	};
 	if (cli_check_name(c, name, "volume name") || create_check_size(c))
@@ -114,13 +114,17 @@ static int print_volume(struct cli *c, const struct meta_volume *v, const char *
 	return CMD_OK;
 }
 
+static int fail_creation(struct cli *c, int err)
+{
+	return err == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, err);
+}
+
 static int finish_creation(struct cli *c, int res, const struct meta_volume *v, const char *parent)
 {
 	if (res < 0)
-		return res == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, res);
-	res = res ? 0 : print_volume(c, v, parent);
-	if (res || cmd_opt(&c->line, "standbys"))
-		return res;
+		return fail_creation(c, res);
+	if ((!res || c->line.json) && print_volume(c, v, parent))
+		return CMD_FAILED;
 	if (cmd_opt(&c->line, "export")) {
 		if (cli_result(c, unit_start(&c->cluster, "start", "xbd-export", v->name)))
 			return CMD_FAILED;
@@ -156,40 +160,45 @@ int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out)
 	return 0;
 }
 
-static int create(struct cli *c)
+static int create_with_standbys(struct cli *c, const struct volume_request *r, const char *list)
 {
-	struct volume_request r;
-	struct meta_volume v;
-	int err = create_read_request(c, c->line.arg[0], &r);
-
-	return err ?: finish_creation(c, volume_create(&c->cluster, &r, &v), &v, NULL);
-}
-
-static int create_with_standbys(struct cli *c, const char *list)
-{
-	const char *name = c->line.arg[0];
+	const char *name = r->name;
 	struct meta_standbys hosts = {0};
+	struct meta_volume v;
 	AUTO(site) s = {0};
 	bool has_all;
-	int err;
+	int err, res;
 
 	if (cmd_opt(&c->line, "export"))
 		return cli_usage(c, "give --export or --standbys, not both");
 	err = standbys_parse(c, list, &hosts) ?: cli_open_site(c, &s)
-	 ?: cli_site_result(c, &s, members_check_hosts(&s, &hosts, &has_all)) ?: create(c)
-	 ?: cli_result(c, volume_set_standbys(&c->cluster, name, &hosts, NULL))
-	 ?: cli_site_result(c, &s, members_start_standbys(&s, name, has_all));
-	if (!err)
-		cli_print(c, "volume %s is served on %s at nbd+unix:///%s?socket=%s/%s.nbd\n", name,
-			  STANDBYS_TEXT(&hosts), name, c->conf.run_dir, name);
-	return err;
+	 ?: cli_site_result(c, &s, members_check_hosts(&s, &hosts, &has_all));
+	if (err)
+		return err;
+	res = volume_create(&c->cluster, r, &v);
+	if (res < 0)
+		return fail_creation(c, res);
+	if (!res && !c->line.json)
+		(void)print_volume(c, &v, NULL);
+	err = cli_result(c, volume_set_standbys(&c->cluster, name, &hosts, NULL))
+		      ?: cli_site_result(c, &s, members_start_standbys(&s, name, has_all));
+	if (err)
+		return err;
+	cli_print(c, "volume %s is served on %s at nbd+unix:///%s?socket=%s/%s.nbd\n", name,
+		  STANDBYS_TEXT(&hosts), name, c->conf.run_dir, name);
+	return c->line.json ? print_volume(c, &v, NULL) : CMD_OK;
 }
 
 int cmd_volume_create(struct cli *c)
 {
 	const char *standbys = cmd_opt(&c->line, "standbys");
+	struct volume_request r;
+	struct meta_volume v;
+	int err = create_read_request(c, c->line.arg[0], &r);
 
-	return standbys ? create_with_standbys(c, standbys) : create(c);
+	if (err || standbys)
+		return err ?: create_with_standbys(c, &r, standbys);
+	return finish_creation(c, volume_create(&c->cluster, &r, &v), &v, NULL);
 }
 
 static int parse_snapshot(struct cli *c, char volume[XBD_NAME_MAX + 1], char name[XBD_NAME_MAX + 1])
@@ -226,6 +235,7 @@ int cmd_volume_flatten(struct cli *c)
 	res = volume_flatten(&c->cluster, name, cmd_opt(&c->line, "lost-as-zeroes"), &needs_parent);
 	if (res < 0)
 		return cli_result(c, res);
+	c->cluster.has_changed |= res;
 	cli_print(c, "volume %s: %s%s\n", name, res ? "flattened" : "nothing to flatten",
 		  needs_parent ? "; its earlier snapshots still need the parent" : "");
 	return cli_pack(c, "{s:s, s:b, s:b}", "name", name, "flattened", res,

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "control/query/daemons.h"
-#include "cmd/cli.h"
+#include "cmd/changes.h"
 #include "cmd/complete.h"
 #include "cmd/doc.h"
 #include "cmd/ignored.h"
@@ -170,9 +170,11 @@ static int run_command(struct cli *c)
 		cli_note("%s", why);
 	c->cluster.command = c->line.cmd->words;
 	status = commands[c->line.cmd->id](c);
-	if (status == CMD_OK)
-		cli_record_command(c);
-	return status;
+	if (status != CMD_OK)
+		return status;
+	cli_record_command(c);
+	return command_is_change(&c->line) && !c->has_printed_json ? cli_json(c, json_object())
+								   : CMD_OK;
 }
 
 /* Returns the exit status. Incomplete output is a failure, but an earlier one keeps its code. */

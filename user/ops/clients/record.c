@@ -245,6 +245,7 @@ static int store_record(struct edit *e, const struct meta_clients *all)
 	text = meta_clients_encode(all->record);
 	if (!text)
 		return cluster_fail_memory(e->cl);
+	e->cl->has_changed = true;
 	commit_put_text(&c, META_KEY_CLIENTS, text, all->version);
 	err = commit_apply(&c);
 	free(text);

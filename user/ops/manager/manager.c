@@ -66,7 +66,12 @@ int manager_set_paused(struct cluster *cl, bool paused)
 {
 	struct commit c = {.cl = cl, .raises = true, .if_outdated = OUTDATED_ADVANCE_STORES};
 	struct meta_intent i = meta_intent_make(INTENT_PAUSE, NULL, NULL);
+	struct meta_intent old;
+	int err = cluster_get_intent(cl, INTENT_PAUSE, NULL, &old);
 
+	if (err)
+		return err;
+	cl->has_changed |= !old.version == paused;
 	i.since = (uint64_t)time(NULL);
 	if (paused)
 		commit_set_intent(&c, &i);

@@ -188,6 +188,17 @@ static int install(struct site *s, const json_t *reply, bool is_member)
 	return err ?: site_adopt(s, roster) ?: apply_files(s);
 }
 
+/* In what a join can set. Each one also seals the CA's key anew. */
+static bool is_same_host(const json_t *a, const json_t *b)
+{
+	static const char *const keys[] = {"name", "address", "role", "rack", "zone", NULL};
+
+	for (const char *const *key = keys; *key; key++)
+		if (strcmp(get_text(a, *key), get_text(b, *key)))
+			return false;
+	return get_flag(a, "can_vote") == get_flag(b, "can_vote");
+}
+
 int members_join(struct site *s, struct newcomer *n, const struct token *t)
 {
 	struct join j = {s, n, t, {.role = n->role, .replace = n->replace}};
@@ -219,5 +230,8 @@ int members_join(struct site *s, struct newcomer *n, const struct token *t)
 	err = check_all(&j, &is_member);
 	if (!err && !is_member)
 		err = make_identity(s);
-	return err ?: call_inviter(&j, REQUEST_JOIN, &reply) ?: install(s, reply, is_member);
+	err = err ?: call_inviter(&j, REQUEST_JOIN, &reply) ?: install(s, reply, is_member);
+	if (!err)
+		s->cl.has_changed |= !is_member || n->replace || !is_same_host(self, s->self);
+	return err;
 }

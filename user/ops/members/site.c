@@ -281,6 +281,7 @@ int site_store(struct site *s, const json_t *roster, json_int_t after)
 	if (GUARD(ROSTER_UNCHANGED, get_number(stored, "version") > after))
 		return site_fail(s, -XBD_ESTALE, "another host has changed the roster: try again");
 	XBD_ASSERT(roster_is_valid(roster));
+	s->cl.has_changed = true;
 	commit_put_text(&c, ROSTER_KEY, text, revision);
 	return commit_apply(&c);
 }

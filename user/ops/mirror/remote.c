@@ -89,6 +89,15 @@ static bool should_retry(int err, int tries)
 	return (err == -XBD_ESTALE || err == -XBD_EEXISTS) && tries < CLUSTER_PUT_TRIES;
 }
 
+static bool is_same_site(const struct meta_site *a, const struct meta_site *b)
+{
+	for (unsigned i = 0; i < a->nhosts; i++)
+		if (strcmp(a->host[i], b->host[i]))
+			return false;
+	return a->nhosts == b->nhosts && a->port == b->port && a->limit == b->limit &&
+	       !strcmp(a->identity, b->identity);
+}
+
 static int apply_request(struct cluster *cl, const struct remote_request *r, struct meta_sites *all,
 			 struct meta_site *out)
 {
@@ -103,6 +112,7 @@ static int apply_request(struct cluster *cl, const struct remote_request *r, str
 		return cluster_fail(cl, -E2BIG, "a cluster can have %u sites: remove one",
 				    META_SITES_MAX);
 	s = &all->at[i];
+	*out = *s;
 	if (i == all->n)
 		all->at[all->n++] = r->site;
 	if (r->site.nhosts) {
@@ -115,6 +125,7 @@ static int apply_request(struct cluster *cl, const struct remote_request *r, str
 		s->port = r->site.port;
 	if (r->sets_limit)
 		s->limit = r->site.limit;
+	cl->has_changed |= !is_same_site(out, s);
 	*out = *s;
 	return 0;
 }

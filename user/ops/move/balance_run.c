@@ -2,6 +2,7 @@
 #include "ops/move/balance_run.h"
 
 #include "base/guard.h"
+#include "base/json_items.h"
 #include "base/plural.h"
 #include "control/meta/move.h"
 #include "control/query/revision.h"
@@ -17,6 +18,7 @@
 struct run {
 	struct cluster *cl;
 	const struct balance_request *req;
+	json_t *drained; /* the names of the nodes that req->node stands for */
 	struct cluster_view view;
 	struct balance plan;
 	struct stepper stepper;
@@ -42,6 +44,36 @@ static int refuse_witness(struct cluster *cl, const char *node)
 	return cluster_fail(cl, -EINVAL, "node %s is a witness: it holds no data", node);
 }
 
+/* The name of a node counts before that of a host. */
+static int find_drained(struct run *r)
+{
+	const char *name = r->req->node;
+	AUTO(nodes) nodes = {0};
+	int err = nodes_load(r->cl, &nodes);
+	const struct meta_node *named = nodes_find(&nodes, name);
+
+	if (named && named->witness)
+		return refuse_witness(r->cl, name);
+	r->drained = json_array();
+	for (const struct meta_node *n = nodes.node; n < nodes.node + nodes.n; n++)
+		if (named ? n == named : *name && !n->witness && !strcmp(n->host, name))
+			json_array_append_new(r->drained, json_string(n->name));
+	if (err || json_array_size(r->drained))
+		return err;
+	return cluster_fail(r->cl, -XBD_ENOTFOUND,
+			    "no node \"%s\", and no such host with disks; see \"xbd node list\"",
+			    name);
+}
+
+static uint64_t count_replicas(const struct run *r)
+{
+	uint64_t n = 0;
+
+	FOR_ITEMS (name, r->drained)
+		n += node_count_shards(json_string_value(name), r->view.volumes, r->view.nvolumes);
+	return n;
+}
+
 static int set_drained(struct cluster *cl, const char *node, bool drained)
 {
 	struct meta_node n;
@@ -51,11 +83,10 @@ static int set_drained(struct cluster *cl, const char *node, bool drained)
 		struct commit c = {.cl = cl, .raises = true};
 
 		err = cluster_result(cl, meta_node_get(cl->meta, node, &n));
-		if (!err && n.witness)
-			return refuse_witness(cl, node);
 		if (err || n.drained == drained)
 			break;
 		n.drained = drained;
+		cl->has_changed = true;
 		commit_put_node(&c, &n);
 		err = commit_apply(&c);
 	}
@@ -89,7 +120,6 @@ static int make_plan(struct run *r)
 {
 	const struct balance_request *req = r->req;
 	unsigned goals = req->volume ? 0 : PLACE_APART;
-	const struct meta_node *n;
 	int err;
 
 	balance_free(&r->plan);
@@ -97,17 +127,14 @@ static int make_plan(struct run *r)
 	err = view_load(&r->view, r->cl, 0);
 	if (err)
 		return err;
-	n = req->node ? nodes_find(&r->view.nodes, req->node) : NULL;
-	if (req->node && !n)
-		return cluster_fail(r->cl, -XBD_ENOTFOUND, "no node \"%s\"; see \"xbd node list\"",
-				    req->node);
-	if (n && n->witness)
-		return refuse_witness(r->cl, n->name);
-	if (n && !n->drained && !r->is_preview)
-		return cluster_fail(r->cl, -ECANCELED,
-				    "the drain was cancelled by another command");
-	if (n) /* for a preview */
-		r->view.stores[n - r->view.nodes.node].closed = true;
+	FOR_ITEMS (name, r->drained) {
+		const struct meta_node *n = nodes_find(&r->view.nodes, json_string_value(name));
+
+		if (!n || (!n->drained && !r->is_preview))
+			return cluster_fail(r->cl, -ECANCELED,
+					    "the drain was cancelled by another command");
+		r->view.stores[n - r->view.nodes.node].closed = true; /* for a preview */
+	}
 	if (!req->node && !req->volume)
 		goals |= PLACE_RELIEVE | PLACE_LEVEL;
 	err = balance_plan(&r->plan, r->cl, &r->view, goals);
@@ -202,10 +229,11 @@ static int fail_stuck(struct run *r, unsigned long long n, bool is_recorded)
 {
 	return cluster_fail(
 		r->cl, -ENOSPC,
-		"node %s still holds %llu replica%s that no other node can take: a target "
+		"%s %s still holds %llu replica%s that no other node can take: a target "
 		"must be running, hold no replica of the shard, and stay below %u %% full, with "
 		"room for its volumes that are not thin. Add a node and run this command again%s",
-		r->req->node, n, PLURAL(n), PLACE_LIMIT_ASKED,
+		nodes_find(&r->view.nodes, r->req->node) ? "node" : "host", r->req->node, n,
+		PLURAL(n), PLACE_LIMIT_ASKED,
 		is_recorded ? ", or cancel the drain with xbd node undrain"
 			    : "; nothing was changed");
 }
@@ -213,7 +241,7 @@ static int fail_stuck(struct run *r, unsigned long long n, bool is_recorded)
 /* The caller may remove the node, or its disk, when a drain succeeds. */
 static int check_drained(struct run *r)
 {
-	uint64_t n = node_count_shards(r->req->node, r->view.volumes, r->view.nvolumes);
+	uint64_t n = count_replicas(r);
 
 	return n ? fail_stuck(r, n, true) : 0;
 }
@@ -238,8 +266,9 @@ static uint64_t count_stuck(struct run *r)
 		if (balance_is_frozen(r->cl, &r->view, &r->view.copies[k], 0))
 			continue;
 		for (uint32_t i = 0; i < v->nshards; i++)
-			n += meta_find_slot(&v->shards[i], r->req->node) >= 0 &&
-			     !has_step(&r->plan, v, i);
+			FOR_ITEMS (name, r->drained)
+				n += meta_find_slot(&v->shards[i], json_string_value(name)) >= 0 &&
+				     !has_step(&r->plan, v, i);
 	}
 	return n;
 }
@@ -247,17 +276,21 @@ static uint64_t count_stuck(struct run *r)
 /* A drain that can move nothing is not recorded: it would only keep new volumes off the node. */
 static int check_drainable(struct run *r)
 {
-	const char *node = r->req->node;
+	bool is_recorded = true;
 	uint64_t stuck;
 	int err;
 
 	r->is_preview = true;
 	err = make_plan(r);
 	r->is_preview = false;
-	if (err || nodes_find(&r->view.nodes, node)->drained)
+	if (err)
 		return err;
+	FOR_ITEMS (name, r->drained)
+		is_recorded &= nodes_find(&r->view.nodes, json_string_value(name))->drained;
+	if (is_recorded)
+		return 0;
 	stuck = count_stuck(r);
-	if (!stuck || stuck < node_count_shards(node, r->view.volumes, r->view.nvolumes))
+	if (!stuck || stuck < count_replicas(r))
 		return 0;
 	r->req->ops->planned(r->req->ctx, &r->plan);
 	return fail_stuck(r, stuck, false);
@@ -341,8 +374,11 @@ static int run_rounds(struct run *r)
 	r->last.err = 0;
 	if (req->volume)
 		return plan_name_drained(r->cl, check_count(r)) ?: check_witness(r);
-	err = leftovers_free(r->cl, &r->view.nodes, req->node);
-	return err || !req->node ? err : GUARD(DRAIN_EMPTIES, check_drained(r));
+	if (!req->node)
+		return leftovers_free(r->cl, &r->view.nodes, NULL);
+	FOR_ITEMS (name, r->drained)
+		err = err ?: leftovers_free(r->cl, &r->view.nodes, json_string_value(name));
+	return err ?: GUARD(DRAIN_EMPTIES, check_drained(r));
 }
 
 static bool is_moving_from(const struct meta_volume *v, const char *node)
@@ -355,18 +391,21 @@ static bool is_moving_from(const struct meta_volume *v, const char *node)
 	return false;
 }
 
-static int undo_moves(struct run *r)
+/* node: NULL = all. */
+static int undo_moves(struct run *r, const char *node)
 {
 	const struct balance_request *req = r->req;
-	int err = view_load(&r->view, r->cl, 0);
+	int err;
 
+	cluster_view_free(&r->view);
+	err = view_load(&r->view, r->cl, 0);
 	for (size_t i = 0; !err && i < r->view.nvolumes; i++) {
 		struct balance_step s = {&r->view.volumes[i], .why = PLACE_REASON_CANCEL};
 		struct claim claim = balance_claim(&s);
 
-		if (!is_moving_from(s.volume, req->node))
+		if (!is_moving_from(s.volume, node))
 			continue;
-		s.from = req->node ? nodes_find(&r->view.nodes, req->node) : NULL;
+		s.from = node ? nodes_find(&r->view.nodes, node) : NULL;
 		err = claim_take(r->cl, &claim, UNDO_WAIT_MS) ?: step_run(&r->stepper, &s);
 		claim_release(r->cl, &claim);
 		if (err)
@@ -395,6 +434,8 @@ static int run_request(struct run *r)
 	if (req->dry_run && req->undo)
 		return cluster_fail(r->cl, -EINVAL, "give --dry-run or --undo, not both");
 	err = GUARD(BALANCE_CURRENT, revision_check(r->cl, NULL));
+	if (!err && req->node)
+		err = find_drained(r);
 	if (err || req->dry_run)
 		return err ?: run_dry(r);
 	if ((err = claim_as_command(r->cl)))
@@ -402,18 +443,23 @@ static int run_request(struct run *r)
 	pending_settle(r->cl, NULL);
 	if (req->node && !req->undo)
 		err = GUARD(DRAIN_CAN_MOVE, check_drainable(r));
-	if (!err && req->node)
-		err = set_drained(r->cl, req->node, !req->undo);
+	FOR_ITEMS (name, r->drained) /* all at once, so that no replica moves between them */
+		err = err ?: set_drained(r->cl, json_string_value(name), !req->undo);
 	if (err)
 		return err;
 	if (!req->undo && !req->volume && !req->node)
 		clean_up_clones(r->cl);
-	return req->undo ? undo_moves(r) : run_rounds(r);
+	if (!req->undo || !req->node)
+		return req->undo ? undo_moves(r, NULL) : run_rounds(r);
+	FOR_ITEMS (name, r->drained)
+		err = err ?: undo_moves(r, json_string_value(name));
+	return err;
 }
 
 int balance_run(struct cluster *cl, const struct balance_request *req)
 {
-	struct run r = {cl, req, .stepper = {cl, req->ops->progress, req->ctx}, json_object()};
+	struct run r = {cl, req, .stepper = {cl, req->ops->progress, req->ctx},
+			.skipped = json_object()};
 	int err = cluster_open(cl, false) ?: run_request(&r);
 
 	if (!err && r.last.err)
@@ -421,5 +467,6 @@ int balance_run(struct cluster *cl, const struct balance_request *req)
 	balance_free(&r.plan);
 	cluster_view_free(&r.view);
 	json_decref(r.skipped);
+	json_decref(r.drained);
 	return err;
 }

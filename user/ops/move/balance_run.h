@@ -17,7 +17,7 @@ struct balance_ops {
 };
 
 struct balance_request {
-	const char *node;   /* to drain */
+	const char *node;   /* to drain, or a host for all its nodes */
 	const char *volume; /* to give its number of replicas; neither = rebalance the cluster */
 	bool undo;	    /* cancel unfinished moves instead */
 	bool dry_run;	    /* only report the first plan, and fail if that cannot succeed */

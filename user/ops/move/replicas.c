@@ -359,6 +359,7 @@ static int set_count(struct commit *commit, struct meta_volume *v, void *ctx)
 	if (err)
 		return err;
 	v->replicas = c->wanted;
+	commit->cl->has_changed = true;
 	commit_put_volume(commit, v);
 	return 0;
 }

@@ -162,6 +162,7 @@ static int record_witness(struct op *op, const struct meta_node *n)
 	err = err ?: witness_check_owner(op);
 	if (err)
 		return err;
+	op->cl->has_changed |= strcmp(op->v.witness.node, n->name) != 0;
 	meta_witness_begin(&op->v, &to);
 	commit_put_volume(&c, &op->v);
 	return node_check_staying(op->cl, &op->nodes, &op->v) ?: commit_apply(&c);

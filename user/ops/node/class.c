@@ -18,6 +18,9 @@ int node_set_class(struct cluster *cl, const char *name, const char *class)
 		if (n.witness)
 			return cluster_fail(cl, -EINVAL, "node %s is a witness: it holds no data",
 					    name);
+		if (!strcmp(*n.class ? n.class : CLASS_NONE, class))
+			break;
+		cl->has_changed = true;
 		class_copy(n.class, class);
 		commit_put_node(&c, &n);
 		err = commit_apply(&c);

@@ -182,6 +182,7 @@ static int change_machine(struct cluster *cl, const struct cluster_view *w, stru
 		if (w->stores[i].host != host)
 			continue;
 		json_array_append_new(m->nodes, json_string(w->nodes.node[i].name));
+		cl->has_changed |= records && w->seen[i].maintenance == m->end;
 		err = records ? record_node(cl, &w->nodes.node[i], m->end) : 0;
 	}
 	return err;

@@ -237,6 +237,14 @@ void node_forget_store(struct commit *c, const struct xbd_uuid *store)
 	commit_clear_intent(c, INTENT_UNKNOWN, store);
 }
 
+static bool is_same_node(const struct meta_node *a, const struct meta_node *b)
+{
+	return uuid_equal(&a->store, &b->store) && a->blocks == b->blocks &&
+	       a->machine == b->machine && !strcmp(a->addr, b->addr) && !strcmp(a->more, b->more) &&
+	       !strcmp(a->host, b->host) && !strcmp(a->rack, b->rack) &&
+	       !strcmp(a->zone, b->zone) && !strcmp(a->class, b->class);
+}
+
 static int store_node(struct cluster *cl, struct meta_node *n, enum change allowed)
 {
 	struct commit c = {.cl = cl};
@@ -248,6 +256,7 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 	err = err ?: place_node(cl, n, old);
 	if (old && !*n->more && !n->drops_more && !strcmp(old->addr, n->addr))
 		memcpy(n->more, old->more, sizeof(n->more));
+	cl->has_changed |= !old || !is_same_node(old, n);
 	commit_put_addresses(&c, n);
 	commit_put_node(&c, n);
 	if (old && !uuid_equal(&old->store, &n->store))

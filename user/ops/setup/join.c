@@ -248,6 +248,7 @@ static int format_disk(const struct setup *u, const struct store_request *r)
 
 	if (err)
 		return err;
+	u->cl->has_changed = true;
 	format_describe(u, r->path, &f);
 	return report_flush_time(u, r->path);
 }

@@ -165,7 +165,8 @@ int member_start(struct member_setup *m)
 	int err;
 
 	XBD_ASSERT(s->self);
-	if (SYSTEMCTL(s, "enable", UNIT_ETCD, UNIT_AGENT) || SYSTEMCTL(s, "restart", UNIT_AGENT))
+	if (SYSTEMCTL(s, "enable", UNIT_ETCD, UNIT_AGENT) ||
+	    SYSTEMCTL(s, s->cl.has_changed || m->n->adopts ? "restart" : "start", UNIT_AGENT))
 		return site_fail(s, -EIO,
 				 UNIT_AGENT " failed to start: see \"journalctl -u xbd-agent\"");
 	err = start_nodes(m);

@@ -87,6 +87,7 @@ static int edit_schedules(struct commit *c, struct meta_volume *v, void *ctx)
 	err = check_limits(c->cl, v, s);
 	if (err)
 		return err;
+	c->cl->has_changed |= schedule_digest(s) != schedule_digest(&v->schedules);
 	v->schedules = *s;
 	commit_put_volume(c, v);
 	/* This exposes a restore that replaces the volume's record, but not the revision. */
@@ -113,6 +114,29 @@ static int check_edit(struct op *op, struct schedule_edit *e)
 	return ancestry_check_visible(op->cl, &op->v) ?: edit_schedules(&unused, &copy, e);
 }
 
+static const struct meta_schedule *find_schedule(const struct meta_volume *v, uint32_t every_s)
+{
+	FOR_EACH (s, v->schedules)
+		if (s->every_s == every_s)
+			return s;
+	return NULL;
+}
+
+/* Do these volumes, and no others, share a schedule of this interval already? */
+static bool is_same_group(struct group *g, uint32_t every_s)
+{
+	const struct meta_schedule *first = find_schedule(&g->at->v, every_s);
+	struct group_names members;
+
+	FOR_EACH (op, *g) {
+		const struct meta_schedule *s = find_schedule(&op->v, every_s);
+
+		if (!first || !s || !uuid_equal(&s->group, &first->group))
+			return false;
+	}
+	return first && !schedule_list_group(g->cl, first, &members) && (members.n ?: 1) == g->n;
+}
+
 int schedule_set(struct cluster *cl, const struct group_names *volumes, uint32_t every_s,
 		 uint32_t retain, struct meta_schedules *out)
 {
@@ -120,6 +144,8 @@ int schedule_set(struct cluster *cl, const struct group_names *volumes, uint32_t
 	struct group g;
 	int err = group_begin(&g, cl, volumes, 0) ?: group_lock(&g);
 
+	if (!err && retain && !is_same_group(&g, every_s))
+		cl->has_changed = true;
 	if (!err && g.n > 1)
 		err = cluster_new_uuid(cl, &e.to.group);
 	FOR_EACH (op, g)

@@ -281,7 +281,11 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 
 static int replace_limits(struct commit *c, struct meta_volume *v, void *limits)
 {
-	v->limits = *(struct rate_limits *)limits;
+	const struct rate_limits *l = limits;
+
+	c->cl->has_changed |= v->limits.iops != l->iops || v->limits.bandwidth != l->bandwidth ||
+			      v->limits.burst_s != l->burst_s;
+	v->limits = *l;
 	commit_put_volume(c, v);
 	return 0;
 }
@@ -321,6 +325,7 @@ int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *
 
 static int replace_class(struct commit *c, struct meta_volume *v, void *class)
 {
+	c->cl->has_changed |= strcmp(v->class, class) != 0;
 	class_copy(v->class, class);
 	commit_put_volume(c, v);
 	return 0;
@@ -343,10 +348,12 @@ int volume_set_label(struct cluster *cl, const char *name, const char *label)
 	int err = op_begin(&op, cl, name, 0);
 	struct meta_intent i = intent_for(&op, INTENT_LABEL);
 	struct commit c = {.cl = cl};
+	struct meta_intent old;
 
 	XBD_ASSERT(strlen(label) < sizeof(i.label.text));
-	if (err)
+	if (err || (err = cluster_get_intent(cl, INTENT_LABEL, &op.v.uuid, &old)))
 		return op_end(&op, err);
+	cl->has_changed |= strcmp(old.label.text, label) != 0;
 	snprintf(i.label.text, sizeof(i.label.text), "%s", label);
 	commit_expect_volume(&c, &op.v);
 	if (*label)
@@ -377,6 +384,7 @@ static int replace_standbys(struct commit *c, struct meta_volume *v, void *ctx)
 		return cluster_fail(c->cl, -XBD_ESTALE,
 				    "volume %s has other standbys than expected: read them again",
 				    v->name);
+	c->cl->has_changed |= !has_standbys(v, s->hosts);
 	v->standbys = *s->hosts;
 	commit_put_volume(c, v);
 	return 0;

@@ -148,20 +148,75 @@ static bool lacks_keys(struct op *op)
 	return op->v.encrypted && encryption_lacks_keys(op->cl, &op->nodes, &op->v) == 1;
 }
 
+static bool lists_node(const struct nodes *nodes, const char *list, const char *name)
+{
+	const struct meta_node *n = nodes_find(nodes, name);
+	char item[XBD_ADDR_TEXT], address[XBD_ADDR_TEXT];
+
+	while (list_next(&list, item, sizeof(item)))
+		if (!strcmp(item, name) ||
+		    (n && nodes_parse_address(item, address) && node_has_address(n, address)))
+			return true;
+	return false;
+}
+
+static bool lies_on(const struct op *op, const char *list)
+{
+	for (uint32_t i = 0; i < op->v.nshards; i++)
+		META_MEMBERS (&op->v.shards[i], k)
+			if (!lists_node(&op->nodes, list, op->v.shards[i].member[k].node))
+				return false;
+	return true;
+}
+
+/* The option that contradicts the existing volume; NULL = none. An omitted one admits any value. */
+static const char *find_difference(const struct op *op, const struct volume_request *r,
+				   const struct meta_volume *want)
+{
+	const struct meta_volume *v = &op->v;
+
+	if (v->size != want->size || padding_of(&v->uuid) != padding_of(&want->uuid))
+		return "size";
+	if (v->replicas != want->replicas)
+		return "replicas";
+	if (v->encrypted != want->encrypted)
+		return "encrypt";
+	if (r->sector_size && r->sector_size != (sector_size_of(&v->uuid) ?: SECTOR_LARGE))
+		return "sector-size";
+	if (r->shard_size && v->shard_blocks != want->shard_blocks)
+		return "shard-size";
+	if (r->thin && !v->thin)
+		return "thin";
+	if (r->mode && v->mode != want->mode)
+		return "mode";
+	if (r->min_copies && v->min_copies != want->min_copies)
+		return "min-copies";
+	if (r->witness && strcmp(*v->witness.node ? v->witness.node : WITNESS_DECLINED, r->witness))
+		return "witness";
+	if (r->class && strcmp(*v->class ? v->class : CLASS_NONE, r->class))
+		return "class";
+	return r->nodes && !lies_on(op, r->nodes) ? "nodes" : NULL;
+}
+
 /* op->v becomes the existing volume, if an interrupted command with this request has left it. */
 static int check_name(struct op *op, const struct volume_request *r)
 {
 	const struct meta_volume want = op->v, *v = &op->v;
 	int err = op_read(op, r->name, NULL);
+	const char *option;
 
 	if (err)
 		return err == -XBD_ENOTFOUND ? 0 : err;
-	if (v->size != want.size || padding_of(&v->uuid) != padding_of(&want.uuid) ||
-	    v->replicas != want.replicas || v->encrypted != want.encrypted || meta_is_clone(v) ||
-	    r->for_stream ||
-	    (r->sector_size && r->sector_size != (sector_size_of(&v->uuid) ?: SECTOR_LARGE)) ||
+	if (meta_is_clone(v) || r->for_stream ||
 	    GUARD(CREATE_NEW_NAME, !(r->may_exist || lacks_keys(op))))
 		return cluster_fail(op->cl, -XBD_EEXISTS, "volume %s already exists", v->name);
+	option = find_difference(op, r, &want);
+	if (option)
+		return cluster_fail(
+			op->cl, -XBD_EEXISTS,
+			"volume %s already exists, and differs in --%s: see \"xbd volume "
+			"info %s\"",
+			v->name, option, v->name);
 	cluster_note(op->cl, "keeping the existing volume %s", v->name);
 	return 0;
 }
@@ -184,6 +239,7 @@ static int store_key(struct op *op, const struct wrapping_key *key)
 {
 	int err = encryption_init(&op->owner, &op->v, key);
 
+	op->cl->has_changed = true;
 	if (!err)
 		return 0;
 	return cluster_fail(op->cl, err, "volume %s has no key yet; repeat the command: %s",
@@ -206,6 +262,7 @@ static int create_once(struct op *op, const struct volume_request *r)
 		err = store_key(op, &key);
 	wrapping_key_wipe(&key);
 	op_unlock(op);
+	op->cl->has_changed |= !exists;
 	return err ?: exists;
 }
 

@@ -24,6 +24,12 @@ static json_t *node_json(const struct meta_node *n)
 			 "host", n->host, "rack", n->rack, "zone", n->zone, "class", n->class);
 }
 
+static void add_disk_json(json_t *o, const struct disk_view *disk)
+{
+	PACK_INTO(o, "{s:o?, s:s, s:o}", "path", json_string(disk->path), "serial", disk->serial,
+		  "scrubbed", number_json(disk->scrubbed));
+}
+
 int cmd_node_add(struct cli *c)
 {
 	struct meta_node n = {0};
@@ -51,7 +57,7 @@ int cmd_node_add(struct cli *c)
 static int list_nodes(struct cli *c, const struct survey *s, const struct meta_volume *v, size_t nv)
 {
 	struct out *table = OUT_NEW("NAME", "STATE", "ADDRESS", ">SIZE", ">FREE", ">SHARDS",
-				    "WITNESS", "STORE", "CLASS");
+				    "WITNESS", "STORE", "CLASS", "HOST", "DISK", "SERIAL");
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < s->nodes.n; i++) {
@@ -60,14 +66,17 @@ static int list_nodes(struct cli *c, const struct survey *s, const struct meta_v
 		const char *state = node_state_words[survey_node(s, i).state];
 		json_int_t room = BYTES(live->info.blocks_free);
 		json_int_t shards = (json_int_t)node_count_shards(n->name, v, nv);
+		const struct disk_view disk = survey_node_disk(s, i);
 		json_t *o = node_json(n);
 
+		add_disk_json(o, &disk);
 		PACK_INTO(o, "{s:s, s:s, s:I, s:I}", "state", state, "why", live->why, "free", room,
 			  "shards", shards);
 		json_array_append_new(list, o);
 		OUT_ROW(table, n->name, state, ADDRESSES_TEXT(n->addr, n->more),
 			SIZE_CELL(BYTES(n->blocks)), live->answers ? SIZE_CELL(room) : "",
-			NUMBER(shards), n->witness ? "yes" : "no", UUID_TEXT(&n->store), n->class);
+			NUMBER(shards), n->witness ? "yes" : "no", UUID_TEXT(&n->store), n->class,
+			survey_node_host(s, i), disk.path, disk.serial);
 	}
 	cli_table(c, table);
 	if (!s->nodes.n)
@@ -136,18 +145,44 @@ static json_t *info_json(const struct meta_node *n, const struct xbd_info *info)
 	return o;
 }
 
+static void print_disk(const char *host, const struct disk_view *disk)
+{
+	if (*host)
+		printf("host      %s\n", host);
+	if (*disk->path)
+		printf("disk      %s%s%s\n", disk->path, *disk->serial ? ", serial number " : "",
+		       disk->serial);
+	if (disk->scrubbed > 0)
+		printf("scrub     the last pass ended at %s\n", TIME_CELL(disk->scrubbed));
+	else if (!disk->scrubbed)
+		puts("scrub     no pass has ended yet");
+}
+
 int cmd_node_info(struct cli *c)
 {
+	struct survey s = {.cl = &c->cluster};
 	struct xbd_info info;
+	struct disk_view disk;
 	struct meta_node n;
+	json_t *o;
 	int err = cli_open(c) ?: cli_result(c, node_ask(&c->cluster, c->line.arg[0], &n, &info));
 
 	if (err)
 		return err;
-	if (c->line.json)
-		return cli_json(c, info_json(&n, &info));
-	info_text(&n, &info);
-	return CMD_OK;
+	/* Without these, only the disk is unknown. */
+	(void)daemons_query(&s.daemons, c->conf.run_dir, n.name, "status");
+	(void)host_views_load(&c->cluster, &s.roster, &s.hosts);
+	s.nodes = (struct nodes){.node = &n, .n = 1};
+	disk = survey_node_disk(&s, 0);
+	o = info_json(&n, &info);
+	add_disk_json(o, &disk);
+	if (!c->line.json) {
+		info_text(&n, &info);
+		print_disk(survey_node_host(&s, 0), &disk);
+	}
+	s.nodes = (struct nodes){0};
+	survey_free(&s);
+	return cli_json(c, o);
 }
 
 int cmd_node_set(struct cli *c)

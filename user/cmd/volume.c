@@ -11,6 +11,7 @@
 #include "cmd/volume.h"
 #include "cmd/status.h"
 #include "engine/core/record.h"
+#include "observe/metrics/volume_rates.h"
 
 const char *limits_format(const struct rate_limits *l, char *text)
 {
@@ -98,7 +99,10 @@ static json_t *volume_json(const struct meta_volume *v)
 struct volume_list {
 	struct meta_volume *at;
 	size_t n;
-	const struct bases *bases; /* for a listing: begins with the clones */
+	/* For a listing: */
+	const struct bases *bases; /* begins with the clones */
+	const struct survey *hosts;
+	const json_t *rates;
 };
 
 #define PARENT_NAME(all, v) (name_parent(all, v) ?: UUID_TEXT(&(v)->origin.volume))
@@ -127,13 +131,34 @@ static enum snapshot_state judge_bases(const struct volume_list *all, const stru
 	return SNAPSHOT_UNAVAILABLE;
 }
 
+struct usage {
+	const char *address, *host; /* of the owner; "" = none, or not known */
+	int64_t clients, iops;	    /* -1 = not known */
+};
+
+static struct usage find_usage(const struct volume_list *all, const struct copies *c)
+{
+	const json_t *rates = json_object_get(all->rates, c->v->name);
+	const json_t *clients = json_object_get(rates, "clients"),
+		     *iops = json_object_get(rates, "iops");
+
+	if (!copies_are_owned(c))
+		return (struct usage){"", "", -1, -1};
+	return (struct usage){c->owner, survey_name_owner(all->hosts, c->v->name, c->owner),
+			      clients ? json_integer_value(clients) : -1,
+			      iops ? json_integer_value(iops) : -1};
+}
+
 static int list_json(struct cli *c, const struct volume_list *all, const struct copies *copies)
 {
 	json_t *list = json_array(), *deleted = json_array();
 
 	FOR_EACH (v, *all) {
+		const struct usage u = find_usage(all, &copies[v - all->at]);
 		json_t *o = volume_json(v);
 
+		PACK_INTO(o, "{s:s, s:s, s:o, s:o}", "owner", u.address, "owner_host", u.host,
+			  "clients", number_json(u.clients), "iops", number_json(u.iops));
 		PACK_INTO(o, "{s:o, s:o}", "origin", origin_json(all, v), "used",
 			  number_json(copies_used_in_all(&copies[v - all->at]) * XBD_BLOCK_SIZE));
 		if (meta_is_clone(v))
@@ -154,9 +179,10 @@ static int list_text(const struct volume_list *all, const struct copies *copies)
 	FOR_EACH (v, *all)
 		has_clones |= meta_is_clone(v);
 	o = OUT_NEW("NAME", ">SIZE", ">REPLICAS", "MODE", ">SHARDS", "CREATED", ">USED",
-		    has_clones ? "ORIGIN" : NULL);
+		    has_clones ? "ORIGIN" : "", "OWNER", ">CLIENTS", ">IOPS");
 	FOR_EACH (v, *all) {
 		int64_t used = copies_used_in_all(&copies[v - all->at]) * XBD_BLOCK_SIZE;
+		const struct usage u = find_usage(all, &copies[v - all->at]);
 		char parent[2 * XBD_NAME_MAX + 32] = "";
 
 		if (meta_is_hidden(v))
@@ -170,7 +196,9 @@ static int list_text(const struct volume_list *all, const struct copies *copies)
 			out_append(parent, sizeof(parent), "", "(%s)",
 				   snapshot_state_words[judge_bases(all, v)]);
 		OUT_ROW(o, v->name, SIZE_CELL(v->size), NUMBER(v->replicas), rec_mode_text(&rec),
-			NUMBER(v->nshards), date, SIZE_CELL(used), parent);
+			NUMBER(v->nshards), date, SIZE_CELL(used), parent,
+			*u.host ? u.host : u.address, u.clients < 0 ? "" : NUMBER(u.clients),
+			u.iops < 0 ? "" : NUMBER(u.iops));
 	}
 	out_print(o);
 	FOR_EACH (v, *all)
@@ -216,13 +244,16 @@ static int list_details(struct cli *c, struct meta_volume *v, size_t n)
 	struct copies *copies = calloc(n + 1, sizeof(*copies));
 	struct nodes nodes = {0};
 	AUTO(bases) bases = {&c->cluster, &nodes};
-	const struct volume_list all = {v, n, &bases};
+	json_auto_t *rates = volume_rates_load(c->conf.run_dir);
+	AUTO(survey) hosts = {.cl = &c->cluster};
+	const struct volume_list all = {v, n, &bases, &hosts, rates};
 	int err;
 
 	if (!copies)
 		return cli_error(c, -ENOMEM, "out of memory");
 	if (n && nodes_query(&c->cluster, &nodes))
 		nodes.n = 0; /* only the usage is unknown then */
+	(void)host_views_load(&c->cluster, &hosts.roster, &hosts.hosts); /* else by address */
 	ancestry_mark_deleted(&c->cluster, v, n, NULL);
 	for (size_t i = 0; i < n; i++)
 		if (meta_is_clone(&v[i]))

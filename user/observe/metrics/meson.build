@@ -8,6 +8,6 @@ page_files = custom_target('page_files', output: 'page_files.c', capture: true,
 metrics_deps = [observe, peers, dep_jansson]
 lib_metrics = static_library('xbd_metrics', 'tables.c', 'family.c', 'cluster.c', 'counters.c', 'hosts.c', 'state.c',
     'metrics.c', 'http.c', 'server.c', 'page.c', 'page_command.c', 'page_history.c', 'page_load.c', 'page_share.c',
-    page_files,
+    'volume_rates.c', page_files,
     include_directories: inc, dependencies: metrics_deps)
 metrics = declare_dependency(link_with: lib_metrics, include_directories: inc, dependencies: metrics_deps)

@@ -4,6 +4,7 @@
 #include "base/json_text.h"
 #include "sys/io/clock.h"
 #include "observe/metrics/page_query.h"
+#include "observe/metrics/volume_rates.h"
 #include "sys/net/net.h"
 
 #define RELOAD_MS 30000
@@ -52,7 +53,8 @@ static json_t *sample_volumes(const char *run_dir)
 		if (r->export && r->reply)
 			json_array_append_new(
 				list,
-				json_pack("{s:s, s:I, s:o, s:o}", "name", r->name, "uptime_ms",
+				json_pack("{s:s, s:O*, s:I, s:o, s:o}", "name", r->name, "clients",
+					  json_object_get(r->reply, "clients"), "uptime_ms",
 					  (json_int_t)daemon_number(r->reply, "uptime_ms"), "read",
 					  count_requests(r->reply, "read", "reads", "read_bytes"),
 					  "write",
@@ -130,6 +132,8 @@ struct page_result page_query_load(struct page_load *l)
 	struct page_result r = {0};
 
 	page_share_volumes(l, volumes);
+	l->rates = volume_rates_update(l->rates, volumes);
+	volume_rates_save(l->peers.conf.run_dir, l->rates);
 	reload_nodes(l);
 	nodes = sample_nodes(&cl, &l->nodes);
 	r.body = page_dump(json_pack("{s:o, s:o}", "volumes", volumes, "nodes", nodes));
@@ -147,6 +151,9 @@ void page_load_open(struct page_load *l, const struct xbd_conf *conf)
 void page_load_close(struct page_load *l)
 {
 	peers_close(&l->peers);
+	if (l->rates)
+		volume_rates_save(l->peers.conf.run_dir, NULL);
+	json_decref(l->rates);
 	json_decref(l->remote);
 	nodes_free(&l->nodes);
 }

@@ -23,6 +23,7 @@ struct page_result page_query_command(const char *const *words, const char *cons
 struct page_load {
 	struct peers peers; /* the metrics servers of the other hosts */
 	json_t *remote;	    /* the counters of their volumes */
+	json_t *rates;	    /* see volume_rates.h */
 	struct nodes nodes; /* kept between queries, to spare the metadata */
 	int64_t reload_ms, sync_ms, share_ms;
 };

@@ -75,6 +75,12 @@ void survey_etcd(struct survey *s, bool is_served);
 void survey_roster(struct survey *s, const struct cluster_view *w, const struct balance *b);
 /* Its part that explains the findings about all nodes, or those of one volume. */
 void survey_name_nodes(struct survey *s, const struct meta_volume *only);
+/* A node's disk, from its daemon on this host or from its host's report. "" = not known. */
+struct disk_view {
+	const char *path, *serial;
+	int64_t scrubbed; /* the end of the last pass, since 1970; 0 = none, -1 = not known */
+};
+struct disk_view survey_node_disk(const struct survey *s, size_t i);
 /* The names of hosts; "" = not known. address: as in struct volume_view. */
 const char *survey_node_host(const struct survey *s, size_t i);
 const char *survey_name_owner(const struct survey *s, const char *volume, const char *address);

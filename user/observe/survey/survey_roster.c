@@ -52,6 +52,23 @@ const char *survey_node_host(const struct survey *s, size_t i)
 	return h ? h->name : s->nodes.node[i].host;
 }
 
+struct disk_view survey_node_disk(const struct survey *s, size_t i)
+{
+	const struct meta_node *n = &s->nodes.node[i];
+	const struct report *daemon = reports_find(&s->daemons, "node", n->name);
+	const struct host_view *h = find_node_host(s, i);
+	const json_t *reported = h ? host_find_disk(h, n->name) : NULL;
+	const json_t *scrubbed = json_object_get(reported, "scrubbed");
+	struct disk_view disk = {get_text(reported, "path"), get_text(reported, "serial"),
+				 scrubbed ? json_integer_value(scrubbed) : -1};
+
+	if (daemon && daemon->status && !strcmp(daemon->status->store.uuid, UUID_TEXT(&n->store))) {
+		disk.path = daemon->status->store.path;
+		disk.scrubbed = daemon->status->store.scrub_ended;
+	}
+	return disk;
+}
+
 const struct host_view *survey_find_self(const struct survey *s)
 {
 	const struct cluster_host *h = hosts_find(&s->roster, s->cl->conf->export.host);

@@ -158,10 +158,11 @@ static void add_disk(const struct site *s, struct disk_lists *lists, const char 
 	if (!strncmp(error, path, strlen(path)) && !strncmp(error + strlen(path), ": ", 2))
 		error += strlen(path) + 2;
 	json_array_append_new(lists->reported,
-			      json_pack("{s:s, s:s, s:s, s:s, s:s*, s:s*}", "node", node, "path",
-					path, "serial", get_text(disk, "serial"), "state",
+			      json_pack("{s:s, s:s, s:s, s:s, s:s*, s:s*, s:o*}", "node", node,
+					"path", path, "serial", get_text(disk, "serial"), "state",
 					disk_state_word(daemon, failure), "error",
-					*error ? error : NULL, "lost_address", lost));
+					*error ? error : NULL, "lost_address", lost, "scrubbed",
+					works ? json_integer(store->scrub_ended) : NULL));
 	json_object_set_new(lists->seen, node, disk);
 }
 

@@ -4,6 +4,7 @@
 #include "base/guard.h"
 #include "base/json_text.h"
 #include "control/query/daemons.h"
+#include "control/query/hosts.h"
 #include "control/query/service.h"
 
 static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
@@ -41,6 +42,18 @@ bool volume_is_open(const struct copies *c)
 	return copies_are_owned(c);
 }
 
+static int refuse_open(struct op *op, const struct copies *c)
+{
+	AUTO(cluster_hosts) roster = {0};
+	const struct cluster_host *host =
+		cluster_hosts_load(op->cl, &roster) ? NULL : hosts_find_address(&roster, c->owner);
+
+	return cluster_fail(op->cl, -EBUSY,
+			    "volume %s is in use: its nodes report that a host has it open; stop "
+			    "its clients or its export%s%s first",
+			    op->v.name, *c->owner ? " on " : "", host ? host->name : c->owner);
+}
+
 int volume_query_closed(struct op *op, struct copies *c)
 {
 	int err = GUARD(NOT_EXPORTED_HERE, check_not_exported(op->cl, &op->v));
@@ -48,10 +61,7 @@ int volume_query_closed(struct op *op, struct copies *c)
 	err = err ?: volume_query_replicas(op, c);
 	if (err || !GUARD(NOT_OPEN, volume_is_open(c)))
 		return err;
-	return cluster_fail(op->cl, -EBUSY,
-			    "volume %s is in use: its nodes report that a host has it open; stop "
-			    "its clients or that export first",
-			    op->v.name);
+	return refuse_open(op, c);
 }
 
 int volume_check_closed(struct op *op, struct copies *c)

@@ -111,6 +111,7 @@ void export_add_stats(void *ctx, json_t *reply)
 	admin_json_add_latencies(latency, "whole", &whole);
 	admin_json_add_latencies(latency, "replicas", &replicas);
 	json_object_set_new(reply, "latency", latency);
+	json_object_set_new(reply, "clients", json_integer(export_count_clients(x)));
 }
 
 json_t *export_control_frontend(void *ctx, const json_t *req)

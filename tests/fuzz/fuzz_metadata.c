@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "base/json_items.h"
 #include "control/meta/addresses.h"
+#include "control/meta/backups.h"
 #include "control/meta/clients.h"
 #include "control/meta/etcd_private.h"
 #include "control/meta/etcd_record.h"
@@ -101,6 +102,20 @@ static void read_clients(struct meta *m)
 	meta_clients_free(&all);
 }
 
+static void read_backups(struct meta *m)
+{
+	struct meta_backups all = {0};
+	char *text = NULL;
+
+	if (!meta_backups_get(m, &all)) {
+		for (size_t i = 0; i < all.n; i++)
+			XBD_ASSERT(all.at[i].every_s && all.at[i].retain && all.at[i].n);
+		(void)meta_backups_encode(m, &all, &text);
+	}
+	free(text);
+	meta_backups_free(&all);
+}
+
 static void read_records(struct meta *m)
 {
 	static struct meta_sites sites;
@@ -113,6 +128,7 @@ static void read_records(struct meta *m)
 
 	read_lists(m);
 	read_clients(m);
+	read_backups(m);
 	(void)meta_cluster_get(m, &(struct meta_cluster){0});
 	(void)meta_forward_get(m, &(struct meta_forward){0});
 	(void)meta_revision_get(m, &(struct meta_revision){0});

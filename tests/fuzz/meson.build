@@ -31,9 +31,11 @@ text_targets = {
         'sys/config': ['addresses', 'config', 'effect', 'lists', 'load', 'nets', 'queues', 'text', 'typed', 'uuid'],
         'sys/keys': ['file', 'wrapping_key']}],
     'metadata': [[meta], {
-        'control/meta': ['addresses', 'clients', 'codec', 'etcd_message', 'events', 'fields', 'file_record', 'intent',
-            'intent_codec', 'meta', 'networks', 'origin', 'relay', 'revision', 'schedules', 'sites', 'snapshot', 'volume_record'],
+        'control/meta': ['addresses', 'backups', 'clients', 'codec', 'etcd_message', 'events', 'fields', 'file_record',
+            'intent', 'intent_codec', 'meta', 'networks', 'origin', 'relay', 'revision', 'schedules', 'sites', 'snapshot',
+            'volume_record'],
         'sys/config': ['addresses', 'json_input', 'text']}],
+    'manifest': [[ops], {'ops/backup': ['manifest', 'series']}],
     'reports': [[members, notify], {
         'control/query': ['host_reports', 'hosts'],
         'engine/health': ['cluster', 'daemon', 'finding', 'hosts', 'limit', 'loss', 'network', 'relay', 'reopen', 'slow',

@@ -22,6 +22,7 @@ foreach name : [
     'mirror-leave', 'mirror-serve', 'site-add', 'site-list', 'site-remove',
     'service-run', 'service-enable', 'worker-add', 'worker-remove', 'worker-list',
     'volume-publish', 'volume-unpublish', 'volume-probe', 'client-list', 'client-rekey', 'client-remove',
+    'backup-add', 'backup-run', 'backup-list', 'backup-verify', 'backup-restore', 'backup-remove',
     'events', 'notify-test', 'notify-send',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
     'node-join', 'node-set', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
@@ -41,6 +42,8 @@ lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', '
 cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependencies: [config, health])
 
 commands_src = files(
+    'backup.c',
+    'backup_files.c',
     'balance.c',
     'bench.c',
     'bench_cluster.c',

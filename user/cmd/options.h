@@ -4,6 +4,7 @@
 #define XBD_CMD_OPTIONS_H
 
 #include "base/rate_limits.h"
+#include "cmd/options_backup.h"
 #include "cmd/options_client.h"
 #include "cmd/options_cluster.h"
 #include "cmd/options_common.h"

@@ -136,13 +136,14 @@ json_t *status_json(const struct survey *s)
 		PACK_ITEM(list, "{s:s, s:s, s:b}", "name", w->name, "why", w->why, "standby",
 			  w->standby);
 	return json_pack(
-		"{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*, s:o, s:o, s:o*, s:O*}", "health",
-		health_words[survey_health(s)], "exports", status_replies_json(&s->daemons, true),
-		"waiting", list, "nodes", local_nodes_json(s), "devices", map_list(), "warnings",
-		findings_json(&s->findings), "notes", findings_json(&s->notes), "cluster",
+		"{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*, s:o, s:o, s:o*, s:O*, s:O*}",
+		"health", health_words[survey_health(s)], "exports",
+		status_replies_json(&s->daemons, true), "waiting", list, "nodes",
+		local_nodes_json(s), "devices", map_list(), "warnings", findings_json(&s->findings),
+		"notes", findings_json(&s->notes), "cluster",
 		s->nodes.live ? cluster_json(s) : NULL, "etcd", etcd_members_json(&s->etcd),
 		"mirrors", mirrors_json(&s->mirrors), "hosts", hosts_json(&s->hosts, &s->volumes),
-		"manager", manager_json(s), "remote_clients", s->clients);
+		"manager", manager_json(s), "remote_clients", s->clients, "backups", s->backups);
 }
 
 /* A standby has no status of its volume, but has clients. */

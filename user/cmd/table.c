@@ -100,6 +100,7 @@ const struct cmd_former cmd_formers[CMD_ID_END] = {
 };
 
 const struct cmd_group cmd_groups[] = {
+	{"backup", "back up xbd volumes to a directory by a schedule, and restore them"},
 	{"client", "manage the machines outside an xbd cluster that use its volumes"},
 	{"cluster", "set up an xbd cluster, and add, replace and remove its hosts"},
 	{"config", "show, validate and share the xbd configuration"},
@@ -126,7 +127,8 @@ const struct cmd_topic cmd_topics[] = {
 	  "snapshot create", "snapshot list", "help"}},
 	{"Cluster setup", {"cluster", "config"}},
 	{"Volumes", {"volume", "client", "service", "export", "worker"}},
-	{"Snapshots and backup", {"snapshot", "send", "receive", "stream", "mirror", "site"}},
+	{"Snapshots and backup",
+	 {"snapshot", "backup", "send", "receive", "stream", "mirror", "site"}},
 	{"Disks and healing",
 	 {"node", "rebalance", "manager status", "manager pause", "manager resume"}},
 	{"Monitoring and diagnosis",

@@ -131,7 +131,7 @@ static int run_hidden(int argc, char **argv)
 static bool needs_no_conf(struct cli *c)
 {
 	return c->line.cmd->id == CMD_version || c->line.cmd->id == CMD_help ||
-	       c->line.cmd->id == CMD_stream_verify;
+	       c->line.cmd->id == CMD_stream_verify || c->line.cmd->id == CMD_backup_verify;
 }
 
 /* A mistake in xbd.conf must not cost the guests their shutdown. */

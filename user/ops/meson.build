@@ -14,6 +14,7 @@ subdir('snapshot')
 subdir('move')
 subdir('node')
 subdir('stream')
+subdir('backup')
 subdir('mirror')
 subdir('manager')
 

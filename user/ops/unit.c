@@ -17,6 +17,11 @@
 #define START_LIMIT_S 120u    /* a large store that was not closed takes a minute to open */
 #define RUN_LIMIT_MS  330000u /* above the units' own timeouts */
 
+bool unit_has_systemd(void)
+{
+	return !access(SYSTEMD_RUNS, F_OK);
+}
+
 /* Its output goes to standard error, as a command may print JSON. */
 static struct program describe_systemctl(const char *const *words)
 {
@@ -50,7 +55,7 @@ char *unit_query(const char *const *words)
 {
 	struct program p = {.words = words, .out = PROGRAM_CAPTURE};
 
-	if (!access(SYSTEMD_RUNS, F_OK))
+	if (unit_has_systemd())
 		(void)program_run(&p, RUN_LIMIT_MS);
 	return p.output.text;
 }
@@ -107,7 +112,7 @@ int unit_start(struct cluster *cl, const char *verb, const char *template, const
 
 	snprintf(unit, sizeof(unit), "%s%s%s.service", template, instance ? "@" : "",
 		 instance ? instance : "");
-	if (access(SYSTEMD_RUNS, F_OK))
+	if (!unit_has_systemd())
 		return cluster_fail(cl, -EIO,
 				    "setup is complete, but systemd is not running, so %s was not "
 				    "started: see \"Without systemd\" in xbd(7)",
@@ -156,6 +161,6 @@ void unit_stop(const char *template, const char *instance)
 	char unit[NAME_BYTES];
 
 	snprintf(unit, sizeof(unit), "%s@%s.service", template, instance);
-	if (!access(SYSTEMD_RUNS, F_OK))
+	if (unit_has_systemd())
 		(void)unit_control("stop", unit);
 }

@@ -12,6 +12,7 @@
  * minutes until it serves, and notes its status meanwhile.
  */
 int unit_start(struct cluster *cl, const char *verb, const char *template, const char *instance);
+bool unit_has_systemd(void);
 bool unit_is_masked(const char *unit);
 /* Enables and starts NAME.service, unless it is masked. A failure is only noted. */
 void unit_start_optional(struct cluster *cl, const char *name);

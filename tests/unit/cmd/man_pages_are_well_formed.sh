@@ -18,7 +18,7 @@ done
 # Each command that --help lists has a page.
 commands=$("$xbd" --help | sed -n 's/^  \([a-z]\+\( [a-z-]\+\)\?\).*/\1/p' | tr ' ' -)
 # shellcheck disable=SC2086 # one word each
-for page in xbd.1 $(printf 'xbd-%s.1 ' $commands) xbd-client.1 xbd-cluster.1 xbd-config.1 xbd-host.1 xbd-key.1 xbd-meta.1 xbd-mirror.1 xbd-node.1 xbd-notify.1 \
+for page in xbd.1 $(printf 'xbd-%s.1 ' $commands) xbd-backup.1 xbd-client.1 xbd-cluster.1 xbd-config.1 xbd-host.1 xbd-key.1 xbd-meta.1 xbd-mirror.1 xbd-node.1 xbd-notify.1 \
 	xbd-service.1 xbd-site.1 xbd-snapshot.1 xbd-store.1 xbd-stream.1 xbd-volume.1 xbd-witness.1 xbd-worker.1 \
 	xbd.conf.5 xbd-findings.7 xbdd.8; do
 	"$xbd" --man "$page" >"$dir/man${page##*.}/$page"

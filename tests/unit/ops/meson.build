@@ -3,3 +3,5 @@ test('ops-next-step', executable('test_next_step', 'test_next_step.c', include_d
     dependencies: [ops, dep_cmocka]), suite: 'unit')
 test('mirror-catalog', executable('test_catalog', 'mirror/test_catalog.c', include_directories: inc,
     dependencies: [ops, dep_cmocka]), suite: 'unit')
+test('backup-rules', executable('test_backups', 'test_backups.c', include_directories: inc,
+    dependencies: [ops, dep_cmocka]), suite: 'unit')

@@ -16,6 +16,7 @@
 
 #include "base/error.h"
 #include "base/guard.h"
+#include "control/meta/backups.h"
 #include "control/meta/clients.h"
 #include "control/meta/codec.h"
 #include "control/meta/networks.h"
@@ -108,6 +109,7 @@ static int transfer_all(struct transfer *t)
 	 ?: transfer_record(t->from, META_KEY_NETWORKS, t);
 
 	err = err ?: transfer_record(t->from, META_KEY_SITES, t);
+	err = err ?: transfer_record(t->from, META_KEY_BACKUPS, t);
 	return err ?: transfer_record(t->from, META_KEY_CLIENTS, t);
 }
 

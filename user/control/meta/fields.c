@@ -82,6 +82,13 @@ static const struct meta_schema grants = {
 };
 const struct meta_schema meta_clients_schema = {.fields = FIELDS("serial"),
 						.nested = {&clients, &grants}};
+static const struct meta_schema backups = {
+	.key = "schedules",
+	.identity = "id",
+	.fields = FIELDS("id", "folder", "owner", "host", "every_s", "at_s", "full_every", "retain",
+			 "limit", "since", "volumes"),
+};
+const struct meta_schema meta_backups_schema = {.fields = FIELDS(NULL), .nested = {&backups}};
 const struct meta_schema meta_cluster_schema = {.fields = FIELDS("format", "uuid", "next_shard")};
 const struct meta_schema meta_intent_schema = {.fields =
 						       FIELDS("name", "target", "number", "text")};

@@ -26,6 +26,7 @@
 	X(ASKED, "asked")     /* a mirror whose other site was asked after a boot */               \
 	X(UNFIT, "unfit")     /* a mirror, and its round for which the other site lacks space */   \
 	X(LABEL, "label")     /* a volume */                                                       \
+	X(RUNS, "runs")	      /* a schedule of backups */                                          \
 	X(RETENTION, "retention")     /* a volume with schedules */                                \
 	X(MAINTENANCE, "maintenance") /* a store */                                                \
 	X(DOWN, "down")		      /* a store that the manager waits for */                     \
@@ -75,6 +76,14 @@ struct intent_asked {
 	uint64_t generation; /* of the other site; 0 = it has not replied */
 };
 
+/* A run counts as failed from its start, so a killed one needs no further write. */
+struct intent_runs {
+	uint64_t newest;	  /* the instant of the last complete backup; 0 = there is none */
+	uint64_t started;	  /* of the last run */
+	uint64_t failures;	  /* in a row */
+	char why[INTENT_WHY_MAX]; /* "" = it was killed */
+};
+
 /* Times are seconds since 1970. */
 struct meta_intent {
 	uint64_t version; /* 0 = not stored */
@@ -98,6 +107,7 @@ struct meta_intent {
 		} silent;
 		struct intent_space space;
 		struct intent_asked asked;
+		struct intent_runs runs;
 		struct {
 			uint64_t blocks; /* of its volumes, at the first failure */
 		} unfit;

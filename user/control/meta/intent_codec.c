@@ -25,6 +25,26 @@ struct stored {
 
 _Static_assert(XBD_GROUP_MAX *(size_t)INTENT_TAG_LEN < INTENT_WHY_MAX, "the tags fit");
 
+static void store_group(const struct intent_group *g, struct stored *s)
+{
+	for (size_t k = 0; k < g->n; k++)
+		memcpy(s->text + k * INTENT_TAG_LEN, g->volume[k], INTENT_TAG_LEN);
+}
+
+static void store_pins(const struct intent_pins *p, struct stored *s)
+{
+	xbd_uuid_text(&p->parent, s->target);
+	if (p->state != PIN_TO_REVIEW)
+		s->number = p->state == PIN_MADE ? NUMBER_PINNED : p->snapshot;
+}
+
+static void store_runs(const struct intent_runs *r, struct stored *s)
+{
+	s->number = r->newest;
+	snprintf(s->target, sizeof(s->target), "%" PRIu64 " %" PRIu64, r->started, r->failures);
+	COPY_TEXT(s->text, r->why);
+}
+
 static void store_fields(const struct meta_intent *i, struct stored *s)
 {
 	switch (i->kind) {
@@ -39,13 +59,10 @@ static void store_fields(const struct meta_intent *i, struct stored *s)
 		COPY_TEXT(s->target, i->rename.to);
 		break;
 	case INTENT_GROUP:
-		for (size_t k = 0; k < i->group.n; k++)
-			memcpy(s->text + k * INTENT_TAG_LEN, i->group.volume[k], INTENT_TAG_LEN);
+		store_group(&i->group, s);
 		break;
 	case INTENT_PINS:
-		xbd_uuid_text(&i->pins.parent, s->target);
-		if (i->pins.state != PIN_TO_REVIEW)
-			s->number = i->pins.state == PIN_MADE ? NUMBER_PINNED : i->pins.snapshot;
+		store_pins(&i->pins, s);
 		break;
 	case INTENT_ENDED:
 		s->number = i->ended.since;
@@ -67,6 +84,9 @@ static void store_fields(const struct meta_intent *i, struct stored *s)
 	case INTENT_ASKED:
 		s->number = i->asked.generation;
 		snprintf(s->target, sizeof(s->target), "%" PRIu64, i->asked.time_ms);
+		break;
+	case INTENT_RUNS:
+		store_runs(&i->runs, s);
 		break;
 	case INTENT_UNFIT:
 		s->number = i->unfit.blocks;
@@ -117,6 +137,16 @@ static void load_pins(const struct stored *s, struct intent_pins *p)
 	}
 }
 
+static void load_runs(const struct stored *s, struct intent_runs *r)
+{
+	char *rest;
+
+	r->newest = s->number;
+	r->started = strtoull(s->target, &rest, 10);
+	r->failures = strtoull(rest, NULL, 10);
+	COPY_TEXT(r->why, s->text);
+}
+
 static void load_fields(const struct stored *s, struct meta_intent *i)
 {
 	switch (i->kind) {
@@ -156,6 +186,9 @@ static void load_fields(const struct stored *s, struct meta_intent *i)
 	case INTENT_ASKED:
 		i->asked.generation = s->number;
 		i->asked.time_ms = strtoull(s->target, NULL, 10);
+		break;
+	case INTENT_RUNS:
+		load_runs(s, &i->runs);
 		break;
 	case INTENT_UNFIT:
 		i->unfit.blocks = s->number;

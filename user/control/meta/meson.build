@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 meta_deps = [config, io_file, dep_jansson, dep_crypto, dependency('threads'), dependency('dl')]
 lib_meta = static_library('xbd_meta', 'addresses.c', 'networks.c', 'volume_record.c',
-    'clients.c', 'codec.c', 'copy.c', 'etcd.c', 'etcd_check.c', 'etcd_client.c', 'etcd_dump.c',
+    'backups.c', 'clients.c', 'codec.c', 'copy.c', 'etcd.c', 'etcd_check.c', 'etcd_client.c', 'etcd_dump.c',
     'etcd_lock.c', 'etcd_login.c', 'etcd_members.c', 'etcd_message.c', 'etcd_settings.c', 'etcd_txn.c',
     'etcd_watch.c',
     'events.c', 'fields.c', 'file.c', 'file_lock.c', 'file_record.c', 'file_txn.c', 'http.c', 'intent.c',

@@ -23,6 +23,7 @@
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
 #include "control/meta/addresses.h"
+#include "control/meta/backups.h"
 #include "control/meta/clients.h"
 #include "control/meta/networks.h"
 #include "control/meta/private.h"
@@ -211,8 +212,8 @@ bool meta_snapshot_equal(const struct meta *a, const struct meta *b)
 static int take_cluster(struct meta *m, json_t *records)
 {
 	static const char *const rest[] = {
-		"node/", META_KEY_NETWORKS, META_KEY_SITES, META_KEY_CLIENTS, "again", "cluster",
-		NULL};
+		"node/",	  META_KEY_NETWORKS, META_KEY_SITES, META_KEY_CLIENTS,
+		META_KEY_BACKUPS, "again",	     "cluster",	     NULL};
 	int err = take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records);
 
 	return err ?: take_list(m, rest, records);

@@ -2,6 +2,7 @@
 control_src += files(
     'ancestry.c',
     'ask.c',
+    'backups.c',
     'bases.c',
     'book.c',
     'book_records.c',

@@ -57,7 +57,9 @@ static bool is_exited_export(const struct finding *f)
 static bool was_receive(const struct findings *l, const struct finding *exited)
 {
 	FOR_EACH (f, *l)
-		if (f->code == FINDING_RECEIVE_UNFINISHED && !strcmp(f->name, exited->name))
+		if ((f->code == FINDING_RECEIVE_UNFINISHED ||
+		     f->code == FINDING_RESTORE_UNFINISHED) &&
+		    !strcmp(f->name, exited->name))
 			return true;
 	return false;
 }

@@ -10,6 +10,7 @@
 #ifndef XBD_HEALTH_TABLE_H
 #define XBD_HEALTH_TABLE_H
 
+#include "engine/health/table_backup.h"
 #include "engine/health/table_clients.h"
 #include "engine/health/table_content.h"
 #include "engine/health/table_hosts.h"
@@ -446,7 +447,8 @@
 #define FINDINGS(X)                                                                                \
 	DAEMON_FINDINGS(X) CONTENT_FINDINGS(X) SPEED_FINDINGS(X) VOLUME_FINDINGS(X)                \
 	NODE_FINDINGS(X) CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X)                     \
-	NETWORK_FINDINGS(X) MIRROR_FINDINGS(X) ROSTER_FINDINGS(X) CLIENT_FINDINGS(X)
+	NETWORK_FINDINGS(X) MIRROR_FINDINGS(X) ROSTER_FINDINGS(X) CLIENT_FINDINGS(X) \
+	BACKUP_FINDINGS(X)
 /* clang-format on */
 
 enum finding_code {

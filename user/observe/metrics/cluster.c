@@ -95,6 +95,12 @@ static void label_mirror(struct labels *l, const json_t *o)
 	labels_add(l, l, "role", get_text(o, "role"));
 }
 
+static void label_backup(struct labels *l, const json_t *o)
+{
+	labels_add(l, NULL, "volume",
+		   json_string_value(json_array_get(json_object_get(o, "volumes"), 0)) ?: "");
+}
+
 static void print_labels(FILE *f, const json_t *volumes)
 {
 	struct labels l;
@@ -154,6 +160,11 @@ void metrics_print_cluster(FILE *f, const json_t *status)
 		{"mirror_round_bytes", "sent",
 		 "what the mirror's last round has sent, for all its volumes"},
 		{NULL}};
+	static const struct gauge backups[] = {
+		{"backup_timestamp_seconds", "newest",
+		 "time of the newest backup; absent until the first one is complete"},
+		{"backup_interval_seconds", "every_s", "time between the scheduled backups"},
+		{NULL}};
 	const json_t *server = json_object_get(status, "etcd");
 
 	print_health(f, status);
@@ -163,5 +174,6 @@ void metrics_print_cluster(FILE *f, const json_t *status)
 	print_list(f, members, json_object_get(server, "members"), label_member);
 	print_gauges(f, manager, json_object_get(status, "manager"));
 	print_list(f, mirrors, json_object_get(status, "mirrors"), label_mirror);
+	print_list(f, backups, json_object_get(status, "backups"), label_backup);
 	print_clients(f, json_object_get(status, "remote_clients"));
 }

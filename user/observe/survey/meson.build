@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 observe_src = files(
     'survey.c',
+    'survey_backups.c',
     'survey_bases.c',
     'survey_books.c',
     'survey_causes.c',

@@ -405,6 +405,7 @@ void survey_cluster(struct survey *s)
 		survey_mirrors(s, w.volumes, w.copies, w.nvolumes);
 		survey_books(s, w.copies, w.nvolumes);
 		survey_upkeep(s, &w, &b);
+		survey_backups(s, &w);
 	}
 	if (s->nodes.live)
 		survey_check_nodes(s, w.volumes, true);
@@ -444,6 +445,7 @@ void survey_free(struct survey *s)
 	nodes_free(&s->nodes);
 	mirror_views_free(&s->mirrors);
 	json_decref(s->clients);
+	json_decref(s->backups);
 	host_views_free(&s->hosts);
 	cluster_hosts_free(&s->roster);
 	free(s->volumes.at);

@@ -24,6 +24,7 @@ struct survey {
 	struct volume_views volumes;
 	struct mirror_views mirrors;
 	json_t *clients;	     /* from clients_describe; NULL = not known */
+	json_t *backups;	     /* of backup_describe; NULL = not known */
 	struct cluster_hosts roster; /* of a managed cluster */
 	struct host_views hosts;     /* in the same order */
 	char host[XBD_NAME_MAX + 1];
@@ -65,6 +66,8 @@ enum health survey_damage(struct survey *s, const struct copies *all, size_t n,
 			  const struct copies *c);
 /* survey_upkeep.c: what the planner, the manager and the metadata's server have to report. */
 void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct balance *b);
+/* Fills s->backups. */
+void survey_backups(struct survey *s, const struct cluster_view *w);
 /* Fills s->clients. After s->volumes. */
 void survey_clients(struct survey *s, const struct cluster_view *w);
 /* survey_etcd.c: begins to query etcd's members, once; waits for that; and diagnoses them. */

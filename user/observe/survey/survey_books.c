@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "control/query/receiving.h"
 #include "control/text.h"
+#include "engine/health/backups.h"
 #include "observe/survey/survey.h"
 #include "ops/snapshot/schedule.h"
 
@@ -30,7 +31,11 @@ static void check_receive(struct survey *s, const struct copies *c, const struct
 
 	memcpy(&note, q->data, sizeof(note));
 	note.name[sizeof(note.name) - 1] = 0;
-	if (note.magic && (!copies_are_owned(c) || (r && report_has_exited(r))))
+	if (!note.magic || (copies_are_owned(c) && !(r && report_has_exited(r))))
+		return;
+	if (!strncmp(c->v->name, RESTORING_PREFIX, strlen(RESTORING_PREFIX)))
+		FINDINGS_ADD(&s->findings, RESTORE_UNFINISHED, .other = c->v->name);
+	else
 		FINDINGS_ADD(&s->findings, RECEIVE_UNFINISHED, .reason = note.name,
 			     .n = NUMBER(note.done), .other = c->v->name);
 }

@@ -72,7 +72,7 @@ static int await_input(struct receiver *x)
 		return cluster_fail(x->t->cl, -EINTR, "interrupted");
 	pipe_run(x->pipe);
 	x->t->moved = x->pipe->moved;
-	err = x->t->progress(x->t);
+	err = x->t->progress ? x->t->progress(x->t) : 0;
 	if (err || x->target)
 		return err ?: target_turn(x->target, UINT64_MAX);
 	loop_timer_set(x->loop, &x->tick, loop_now(x->loop) + TRANSFER_TICK_NS);

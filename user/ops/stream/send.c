@@ -182,7 +182,7 @@ static int pump(struct sender *s)
 		if (process_is_stopping())
 			return cluster_fail(t->cl, -EINTR, "interrupted");
 		t->moved = s->pipe->moved;
-		err = t->progress(t);
+		err = t->progress ? t->progress(t) : 0;
 		if (err)
 			return err;
 		loop_timer_set(&s->loop, &s->tick, find_deadline(s));

@@ -33,7 +33,8 @@ struct transfer {
 	struct cluster *cl;
 	const char *volume;
 	int fd;
-	/* Called often, and at least every TRANSFER_TICK_NS. An error ends the transfer. */
+	/* Called often, and at least every TRANSFER_TICK_NS. An error ends the transfer. May be
+	 * NULL. */
 	int (*progress)(struct transfer *t);
 	bool only_checks; /* the volume is opened so that an unresponsive owner can resume */
 	bool zeroes_lost; /* send: blocks without a good copy become zeroes */

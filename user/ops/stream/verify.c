@@ -17,6 +17,8 @@ static int parse_input(struct cluster *cl, int fd, struct stream *s, uint8_t *bu
 
 		if (n < 0)
 			return FILE_FAIL(cl->why, (int)n, "read", "the stream");
+		if (process_is_stopping())
+			return cluster_fail(cl, -EINTR, "interrupted");
 		if (!n)
 			break;
 		held += (size_t)n;

@@ -5,7 +5,7 @@ helper_dir = get_option('prefix') / 'lib/xbd'
 unit_paths = {'bindir': get_option('prefix') / get_option('bindir'), 'helperdir': helper_dir,
     'sandbox': import('fs').read('export-sandbox.conf').split('BSD-2-Clause')[1].strip()}
 
-foreach unit : ['xbdd@.service', 'xbd-agent.service', 'xbd-etcd.service',
+foreach unit : ['xbdd@.service', 'xbd-agent.service', 'xbd-backup.service', 'xbd-backup.timer', 'xbd-etcd.service',
     'xbd-host.service', 'xbd-manager.service', 'xbd-map@.service', 'xbd-metrics.service',
     'xbd-notify@.service', 'xbd-volumes.service', 'xbd-volumes-root.path', 'xbd-volumes-root.service',
     'xbd-online.service', 'xbd-reconnect@.service', 'xbd-shutdown.service', 'xbd-stop-order@.service', 'xbd-witness@.service']

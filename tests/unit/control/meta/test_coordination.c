@@ -108,6 +108,7 @@ static void intents_are_stored_as_released(void **state)
 		{{.kind = INTENT_ASKED, .asked = {5, 2}}, "5", 2},
 		{{.kind = INTENT_UNFIT, .unfit.blocks = 7}, "", 7},
 		{{.kind = INTENT_MIRROR, .mirror.why = "x"}, "", 0, "x"},
+		{{.kind = INTENT_RUNS, .runs = {7, 8, 9, "full"}}, "8 9", 7, "full"},
 		{{.kind = INTENT_LABEL, .label.text = "n/c"}, "", 0, "n/c"},
 		{{.kind = INTENT_RETENTION, .retention.digest = 4}, "", 4},
 		{{.kind = INTENT_MAINTENANCE, .since = 9}, "", 9},

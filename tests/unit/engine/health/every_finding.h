@@ -175,6 +175,11 @@ static const struct row {
 	LOCAL(HOST_PLAN_INVALID, "host", NOTE),
 	LOCAL(HOST_CPU_MISMATCH, "host", NOTE),
 
+	/* table_backup.h */
+	SURVEYED(BACKUP_FAILED, "volume", DEGRADED),
+	SURVEYED(RESTORE_UNFINISHED, "volume", DEGRADED),
+	SURVEYED(BACKUP_OVERDUE, "volume", DEGRADED),
+
 	/* table_clients.h */
 	SURVEYED(CLIENT_WAITING, "volume", DOWN),
 	SURVEYED(CLIENT_WITHOUT_PORTAL, "volume", DOWN),

@@ -15,3 +15,5 @@ foreach name, scenarios : {'serve': ['requests', 'failover', 'sharing', 'damaged
 endforeach
 test('service-idle_volumes_cost_etcd_nothing', find_program('idle_volumes_cost_etcd_nothing'), args: [xbd, xbdd],
     suite: slow_unit, timeout: 240)
+test('backup-runs_recover_from_faults', find_program('backups_recover_from_faults'), args: [xbd, xbdd], suite: slow_unit,
+    timeout: 240)

@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Chains, retention and timing of scheduled backups, against a model of the folder and the timer.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "engine/health/backups.h"
+#include "ops/backup/manifest.h"
+
+#define RUNS   60u
+#define HOUR_S 3600ull
+#define DAY_S  (24 * HOUR_S)
+#define START  (20000 * DAY_S)
+
+/* A backup's `time` is its number. */
+struct model {
+	struct backup at[RUNS];
+	struct series series;
+	uint64_t base[RUNS + 1]; /* by number; 0 = it is a full one */
+	bool is_good[RUNS + 1];	 /* present and undamaged */
+	uint64_t random;
+};
+
+static unsigned pick(struct model *m, size_t n)
+{
+	m->random = m->random * 6364136223846793005ull + 1442695040888963407ull;
+	return (unsigned)((m->random >> 33) % n);
+}
+
+static bool is_restorable(const struct model *m, uint64_t number)
+{
+	while (number && m->is_good[number])
+		number = m->base[number];
+	return !number;
+}
+
+static void delete_backup(struct model *m, size_t i)
+{
+	m->is_good[m->at[i].time] = false;
+	memmove(&m->at[i], &m->at[i + 1], (--m->series.n - i) * sizeof(*m->at));
+}
+
+static unsigned count_chains(const struct model *m)
+{
+	unsigned n = 0;
+
+	FOR_EACH (b, m->series)
+		n += m->is_good[b->time] && !m->base[b->time];
+	return n;
+}
+
+static void write_backup(struct model *m, uint64_t number, uint32_t full_every)
+{
+	const struct backup *base = series_find_base(&m->series, full_every);
+	struct backup *b = &m->at[m->series.n++];
+	unsigned length = 0;
+
+	*b = (struct backup){.time = number, .n = 1};
+	snprintf(b->name, sizeof(b->name), "%04u", (unsigned)number);
+	if (base)
+		memcpy(b->base, base->name, sizeof(b->base));
+	m->base[number] = base ? base->time : 0;
+	m->is_good[number] = true;
+	for (uint64_t k = number; k; k = m->base[k])
+		length++;
+	assert_in_range(length, 1, full_every);
+}
+
+/* It may be killed after any deletion. */
+static void apply_retention(struct model *m, uint32_t retain)
+{
+	const unsigned chains = count_chains(m);
+	size_t expired = 0;
+
+	FOR_EACH (b, m->series)
+		expired += series_is_expired(&m->series, b, retain);
+	while (expired && pick(m, 20))
+		delete_backup(m, --expired);
+	assert_true(count_chains(m) >= (chains < retain ? chains : retain));
+	assert_true(expired || count_chains(m) <= retain);
+}
+
+static void damage_any(struct model *m)
+{
+	const unsigned i = pick(m, m->series.n);
+
+	if (pick(m, 2)) {
+		delete_backup(m, i);
+		return;
+	}
+	m->is_good[m->at[i].time] = false;
+	manifest_decode(NULL, &m->at[i]);
+}
+
+static void each_new_backup_can_be_restored_whatever_was_lost(void **state)
+{
+	static struct model m;
+
+	for (uint64_t seed = 0; seed < 300; seed++) {
+		const uint32_t full_every = 1 + seed % 5, retain = 1 + seed / 5 % 3;
+
+		m = (struct model){.series.at = m.at, .random = seed};
+		for (uint64_t number = 1; number <= RUNS; number++) {
+			write_backup(&m, number, full_every);
+			apply_retention(&m, retain);
+			assert_true(is_restorable(&m, number));
+			if (!pick(&m, 6))
+				damage_any(&m);
+			FOR_EACH (b, m.series)
+				assert_int_equal(series_can_restore(&m.series, b),
+						 is_restorable(&m, b->time));
+		}
+	}
+}
+
+static void a_chain_must_have_the_volume_from_its_start(void **state)
+{
+	struct backup at[] = {{.name = "a", .n = 1},
+			      {.name = "b", .base = "a", .n = 2, .at[1].uuid = {{1}}}};
+
+	assert_false(series_can_restore(&(struct series){at, 2}, &at[1]));
+}
+
+static void a_volume_that_has_left_its_group_keeps_its_backups(void **state)
+{
+	struct backup at[] = {{.name = "a", .n = 2, .at[1].uuid = {{1}}},
+			      {.name = "b", .base = "a", .n = 1},
+			      {.name = "c", .n = 1}};
+
+	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], 1));
+	assert_true(series_is_expired(&(struct series){at, 3}, &at[1], 1));
+}
+
+static void a_manifest_names_no_file_outside_its_directory(void **state)
+{
+	struct backup b = {.time = 7, .n = 1, .at = {{"v", {{1}}, {{2}}, 700, 1ull << 30, true}}};
+	struct backup read = {0};
+	json_t *o = manifest_encode(&b);
+
+	manifest_decode(o, &read);
+	assert_string_equal(read.damage, "");
+	assert_memory_equal(read.at, b.at, sizeof(b.at[0]));
+	json_object_set_new(json_array_get(json_object_get(o, "volumes"), 0), "name",
+			    json_string("../v"));
+	manifest_decode(o, &read);
+	assert_string_equal(read.damage, "its manifest is not valid");
+	json_object_set_new(o, "format", json_integer(BACKUP_FORMAT + 1));
+	manifest_decode(o, &read);
+	assert_non_null(strstr(read.damage, "later version"));
+	json_decref(o);
+}
+
+static struct backup_state make_nightly(void)
+{
+	return (struct backup_state){.volume = "v",
+				     .host = "h",
+				     .error = "",
+				     .since = START,
+				     .every_s = DAY_S,
+				     .at_s = 2 * HOUR_S};
+}
+
+static enum finding_code diagnose(const struct backup_state *b, uint64_t now)
+{
+	struct findings l = {0};
+	enum finding_code code;
+
+	diagnose_backup(&l, b, now);
+	code = l.n ? l.at->code : FINDING_NONE;
+	findings_free(&l);
+	return code;
+}
+
+static void a_nightly_backup_runs_at_its_local_time(void **state)
+{
+	struct backup_state b = make_nightly();
+	const long offset_s = -5 * (long)HOUR_S;
+	unsigned runs = 0;
+
+	for (uint64_t now = START; now < START + 10 * DAY_S; now += 60) {
+		assert_int_equal(diagnose(&b, now), FINDING_NONE);
+		if (!backup_is_due(&b, now, offset_s))
+			continue;
+		assert_true(!runs++ || now % DAY_S == 7 * HOUR_S);
+		b.newest = b.started = now;
+	}
+	assert_int_equal(runs, 11);
+}
+
+static void failures_are_reported_and_retried_with_backoff(void **state)
+{
+	struct backup_state b = make_nightly();
+
+	for (uint64_t now = START; now < START + DAY_S; now += 60) {
+		if (!backup_is_due(&b, now, 0))
+			continue;
+		b.started = now;
+		b.runner = "h";
+		b.failures++;
+		assert_int_equal(diagnose(&b, now) == FINDING_BACKUP_FAILED, b.failures > 1);
+		b.runner = NULL;
+		assert_int_equal(diagnose(&b, now), FINDING_BACKUP_FAILED);
+	}
+	assert_int_equal(b.failures, 9);
+	b.failures = 1000;
+	assert_true(backup_is_due(&b, b.started + DAY_S, 0));
+}
+
+static void a_missed_or_hung_backup_is_overdue(void **state)
+{
+	struct backup_state b = make_nightly();
+
+	assert_int_equal(diagnose(&b, START + 13 * HOUR_S), FINDING_BACKUP_OVERDUE);
+	b.newest = START;
+	assert_int_equal(diagnose(&b, START + 36 * HOUR_S), FINDING_NONE);
+	assert_int_equal(diagnose(&b, START + 37 * HOUR_S), FINDING_BACKUP_OVERDUE);
+	b.runner = "h";
+	b.failures = 1;
+	assert_int_equal(diagnose(&b, START + 37 * HOUR_S), FINDING_BACKUP_OVERDUE);
+}
+
+static void a_clock_that_was_ahead_stops_no_backup(void **state)
+{
+	struct backup_state b = make_nightly();
+
+	b.newest = b.started = START + 1000 * DAY_S;
+	b.failures = 3;
+	assert_true(backup_is_due(&b, START, 0));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(each_new_backup_can_be_restored_whatever_was_lost),
+		cmocka_unit_test(a_chain_must_have_the_volume_from_its_start),
+		cmocka_unit_test(a_volume_that_has_left_its_group_keeps_its_backups),
+		cmocka_unit_test(a_manifest_names_no_file_outside_its_directory),
+		cmocka_unit_test(a_nightly_backup_runs_at_its_local_time),
+		cmocka_unit_test(failures_are_reported_and_retried_with_backoff),
+		cmocka_unit_test(a_missed_or_hung_backup_is_overdue),
+		cmocka_unit_test(a_clock_that_was_ahead_stops_no_backup),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* backup add, run, list, remove */
+#include "cmd/backup.h"
+
+#include <time.h>
+
+#include "base/json_items.h"
+#include "base/json_text.h"
+#include "ops/snapshot/schedule.h"
+#include "ops/unit.h"
+
+#define TIMER	    "xbd-backup.timer"
+#define EVERY_MIN_S 60u /* the period of the timer */
+
+static int read_time_of_day(struct cli *c, uint32_t *seconds)
+{
+	const char *text = cmd_opt(&c->line, "at"), *rest;
+	struct tm tm = {0};
+
+	if (!text)
+		return 0;
+	rest = strptime(text, "%H:%M", &tm);
+	if (!rest || *rest)
+		return cli_usage(c, "--at: \"%s\" is not a time of day, such as 02:30", text);
+	*seconds = (uint32_t)(tm.tm_hour * 3600 + tm.tm_min * 60);
+	return 0;
+}
+
+static int check_volume_names(struct cli *c)
+{
+	for (unsigned i = 0; i < c->line.nargs; i++)
+		if (cli_check_name(c, c->line.arg[i], "volume name"))
+			return CMD_USAGE;
+	return 0;
+}
+
+/* The unit would use another cluster than one that options have selected. */
+static void start_timer(struct cli *c)
+{
+	const char *options[CLI_OPTIONS_MAX + 1];
+
+	cli_copy_options(c, options);
+	if (*options || !unit_has_systemd())
+		cli_note(TIMER " was not started: run \"xbd backup run --due\" every minute");
+	else if (unit_run((const char *[]){"enable", "--now", TIMER, NULL}))
+		cli_note("no backup runs until \"systemctl enable --now " TIMER "\" succeeds");
+}
+
+static int add_schedule(struct cli *c, const struct group_names *volumes,
+			const struct backup_request *r, json_t *list)
+{
+	struct meta_backup b;
+	int res = backup_add(&c->cluster, volumes, r, &b);
+
+	if (res < 0)
+		return res == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, res);
+	c->cluster.has_changed |= res;
+	cli_print(c, "volume %s", volumes->at[0]);
+	if (b.n > 1)
+		cli_print(c, ", in a group of %u", b.n);
+	cli_print(c, ": host %s writes a backup to %s every %s, and keeps %u chain%s of %u\n",
+		  b.host, b.folder, SCHEDULE_TEXT(b.every_s), b.retain, PLURAL(b.retain),
+		  b.full_every);
+	PACK_ITEM(list, "{s:s, s:s, s:s}", "volume", volumes->at[0], "folder", b.folder, "host",
+		  b.host);
+	return 0;
+}
+
+static int add_each(struct cli *c, const struct backup_request *r, json_t *list)
+{
+	int err = check_volume_names(c);
+
+	for (unsigned i = 0; !err && i < c->line.nargs; i++) {
+		struct group_names one = {.n = 1};
+
+		snprintf(one.at[0], sizeof(one.at[0]), "%s", c->line.arg[i]);
+		err = add_schedule(c, &one, r, list);
+	}
+	return err;
+}
+
+int cmd_backup_add(struct cli *c)
+{
+	const uint64_t limit = cmd_opt_size(&c->line, "limit", 0);
+	uint32_t at_s = 0;
+	struct backup_request r = {.directory = cmd_opt(&c->line, "to"),
+				   .full_every =
+					   (uint32_t)cmd_opt_number(&c->line, "full-every", 0),
+				   .retain = (uint32_t)cmd_opt_number(&c->line, "retain", 0),
+				   .at_s = cmd_opt(&c->line, "at") ? &at_s : NULL,
+				   .limit = cmd_opt(&c->line, "limit") ? &limit : NULL};
+	json_auto_t *list = json_array();
+	struct group_names volumes;
+	int err;
+
+	if (cli_read_interval(c, &r.every_s) || read_time_of_day(c, &at_s))
+		return CMD_USAGE;
+	if (r.every_s && r.every_s < EVERY_MIN_S)
+		return cli_usage(c, "--every: must be at least 1m");
+	if (limit && (limit < RATE_BANDWIDTH_MIN || limit > RATE_BANDWIDTH_MAX))
+		return cli_usage(c,
+				 "--limit: must be 128K to 1T bytes per second, or 0 for no limit");
+	if (cmd_opt(&c->line, "each"))
+		err = add_each(c, &r, list);
+	else if (c->line.nargs > XBD_GROUP_MAX)
+		return cli_usage(c, "a group can have at most %u volumes: add --each",
+				 XBD_GROUP_MAX);
+	else
+		err = cli_read_volumes(c, &volumes) ?: add_schedule(c, &volumes, &r, list);
+	if (json_array_size(list))
+		start_timer(c);
+	return err ?: cli_pack(c, "{s:O}", "schedules", list);
+}
+
+int cmd_backup_remove(struct cli *c)
+{
+	json_auto_t *removed = json_array();
+
+	if (check_volume_names(c))
+		return CMD_USAGE;
+	for (unsigned i = 0; i < c->line.nargs; i++) {
+		const char *volume = c->line.arg[i];
+		int res = backup_remove(&c->cluster, volume);
+
+		if (res < 0)
+			return cli_result(c, res);
+		c->cluster.has_changed |= res;
+		cli_print(c, "volume %s: %s\n", volume,
+			  res ? "no more backups are written; the files stay"
+			      : "no backup schedule");
+		if (res)
+			json_array_append_new(removed, json_string(volume));
+	}
+	return cli_pack(c, "{s:O}", "removed", removed);
+}
+
+static int list_named(struct cli *c, struct meta_backups *out)
+{
+	out->at = calloc(c->line.nargs, sizeof(*out->at));
+	if (!out->at)
+		return cluster_fail_memory(&c->cluster);
+	for (unsigned i = 0; i < c->line.nargs; i++) {
+		struct meta_backup *b = &out->at[out->n];
+		int err = backup_find_schedule(&c->cluster, c->line.arg[i], b);
+
+		if (err)
+			return err;
+		out->n += !meta_backups_find(out, &b->at[0]); /* a group runs once */
+	}
+	return 0;
+}
+
+static int run_schedule(struct cli *c, const struct meta_backup *schedule, json_t *list)
+{
+	struct backup b;
+	int err = backup_run(&c->cluster, &schedule->id, cmd_opt(&c->line, "full"), &b);
+	json_t *o;
+
+	cluster_close(&c->cluster); /* a send may have left a read-only copy of the metadata */
+	if (err == -ERR_LOCKED && cmd_opt(&c->line, "due"))
+		return 0;
+	if (err)
+		return cli_error(c, err, "backup of %s: %s", strrchr(schedule->folder, '/') + 1,
+				 c->cluster.why);
+	if (!b.n)
+		return 0;
+	c->cluster.has_changed = true;
+	o = backup_json(&b);
+	cli_print(c, "%s/%s: %s backup of %s, %s\n", schedule->folder, b.name,
+		  *b.base ? "incremental" : "full", NAMES_TEXT(json_object_get(o, "volumes")),
+		  SIZE_TEXT((uint64_t)json_integer_value(json_object_get(o, "bytes"))));
+	fflush(stdout);
+	PACK_INTO(o, "{s:s}", "folder", schedule->folder);
+	json_array_append_new(list, o);
+	return 0;
+}
+
+int cmd_backup_run(struct cli *c)
+{
+	const bool is_due = cmd_opt(&c->line, "due");
+	AUTO(meta_backups) schedules = {0};
+	json_auto_t *list = json_array();
+	int status;
+
+	if (is_due == (c->line.nargs != 0))
+		return cli_usage(c, "name volumes, or give --due");
+	status = check_volume_names(c)
+			 ?: cli_result(c, is_due ? backup_list_due(&c->cluster, &schedules)
+						 : list_named(c, &schedules));
+	if (status)
+		return status;
+	process_catch_stop();
+	FOR_EACH (schedule, schedules) {
+		if (process_is_stopping())
+			return status ?: cli_error(c, -EINTR, "interrupted");
+		status = run_schedule(c, schedule, list) ?: status;
+	}
+	return cli_pack(c, "{s:O}", "backups", list) ?: status;
+}
+
+static void add_row(struct out *table, const struct meta_backup *b, const json_t *o)
+{
+	OUT_ROW(table, NAMES_TEXT(json_object_get(o, "volumes")), b->host,
+		SCHEDULE_TEXT(b->every_s), FORMAT("%02u:%02u", b->at_s / 3600, b->at_s / 60 % 60),
+		NUMBER(b->full_every), NUMBER(b->retain),
+		TIME_CELL(json_integer_value(json_object_get(o, "newest"))), get_text(o, "state"),
+		b->folder);
+}
+
+int cmd_backup_list(struct cli *c)
+{
+	struct cluster *cl = &c->cluster;
+	const uint64_t now = (uint64_t)time(NULL);
+	AUTO(meta_backups) schedules = {0};
+	AUTO(meta_intents) intents = {0};
+	AUTO(meta_volumes) all = {0};
+	json_auto_t *claims = NULL;
+	struct out *table;
+	json_t *list;
+
+	if (c->line.nargs)
+		return backup_list_folders(c);
+	if (cli_result(c, backups_load(cl, &schedules) ?: cluster_list_volumes(cl, &all)) ||
+	    cli_result(c, cluster_list_intents(cl, &intents) ?: claims_load(cl, &claims)))
+		return CMD_FAILED;
+	list = json_array();
+	table = OUT_NEW("VOLUMES", "HOST", ">EVERY", "AT", ">FULL-EVERY", ">RETAIN", "NEWEST",
+			"STATE", "FOLDER");
+	FOR_EACH (b, schedules) {
+		const struct backup_volumes volumes = backup_find_volumes(b, &all);
+		const struct backup_state state = backup_read_state(b, &intents, claims);
+		json_t *o = volumes.n ? backup_describe(b, &volumes, &state, now) : NULL;
+
+		if (!json_array_append_new(list, o))
+			add_row(table, b, o);
+	}
+	cli_table(c, table);
+	FOR_ITEMS (o, list)
+		if (*get_text(o, "error"))
+			cli_print(c, "backup of %s: %s\n",
+				  NAMES_TEXT(json_object_get(o, "volumes")), get_text(o, "error"));
+	if (!json_array_size(list))
+		cli_print(c, "no schedules; add one with \"xbd backup add\"\n");
+	return cli_pack(c, "{s:o}", "schedules", list);
+}

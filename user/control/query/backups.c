@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "control/query/backups.h"
+
+#include "base/json_text.h"
+#include "control/query/ancestry.h"
+#include "sys/io/file.h"
+
+#define END_MS 2000
+
+int backups_load(struct cluster *cl, struct meta_backups *out)
+{
+	return cluster_open(cl, false) ?: cluster_result(cl, meta_backups_get(cl->meta, out));
+}
+
+struct backup_volumes backup_find_volumes(const struct meta_backup *b,
+					  const struct meta_volumes *all)
+{
+	struct backup_volumes found = {0};
+
+	FOR_EACH (uuid, *b) {
+		const struct meta_volume *v = ancestry_find(all->at, all->n, uuid);
+
+		if (v && !meta_is_hidden(v))
+			found.at[found.n++] = v;
+	}
+	return found;
+}
+
+static struct lock_holder_options name_lock(const struct meta_backup *b)
+{
+	struct lock_holder_options o = {.has_random_suffix = true, .owns_keeper = true};
+
+	snprintf(o.stem[0], sizeof(o.stem[0]), "backup-%.18s", UUID_TEXT(&b->id));
+	return o;
+}
+
+static const char *find_runner(const struct meta_backup *b, const json_t *claims)
+{
+	const struct lock_holder_options lock = name_lock(b);
+	const char *name;
+	json_t *o;
+
+	json_object_foreach((json_t *)claims, name, o)
+	{
+		if (!strncmp(name, lock.stem[0], strlen(lock.stem[0])))
+			return get_text(o, "host");
+	}
+	return NULL;
+}
+
+struct backup_state backup_read_state(const struct meta_backup *b,
+				      const struct meta_intents *intents, const json_t *claims)
+{
+	static const struct intent_runs none;
+	const struct meta_intent *i = meta_intents_find(intents, INTENT_RUNS, &b->id);
+	const struct intent_runs *runs = i ? &i->runs : &none;
+
+	return (struct backup_state){.host = b->host,
+				     .runner = find_runner(b, claims),
+				     .error = runs->why,
+				     .since = b->since,
+				     .newest = runs->newest,
+				     .started = runs->started,
+				     .failures = runs->failures,
+				     .every_s = b->every_s,
+				     .at_s = b->at_s};
+}
+
+/* A thread renews the lock, because a file server may block the caller for long. */
+int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const char *host,
+			struct lock_holder **out)
+{
+	const struct lock_holder_options lock = name_lock(b);
+	json_auto_t *o = json_pack("{s:s}", "host", host);
+	char *text = json_dumps(o, JSON_COMPACT);
+	int err = -ENOMEM;
+
+	*out = lock_holder_new(
+		lock_keeper_new(cl->conf, &(struct lock_keeper_options){.end_ms = END_MS}), &lock);
+	if (*out && text)
+		err = lock_holder_set(*out, text);
+	free(text);
+	if (err)
+		return cluster_fail(cl, system_error(err), "cannot start a thread: %s",
+				    xbd_strerror(err));
+	return lock_holder_await(*out, cl->why, sizeof(cl->why));
+}
+
+json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes *volumes,
+			const struct backup_state *state, uint64_t now)
+{
+	json_t *names = json_array();
+
+	FOR_EACH (v, *volumes)
+		json_array_append_new(names, json_string((*v)->name));
+	return json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:s?}", "volumes",
+			 names, "folder", b->folder, "host", b->host, "every_s",
+			 (json_int_t)b->every_s, "at_s", (json_int_t)b->at_s, "full_every",
+			 (json_int_t)b->full_every, "retain", (json_int_t)b->retain, "limit",
+			 (json_int_t)b->limit, "state", backup_state_word(state, now), "newest",
+			 state->newest ? json_integer((json_int_t)state->newest) : json_null(),
+			 "error", backup_explain_failure(state));
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The schedules of backups, with their volumes and the results of their runs. */
+#ifndef XBD_CONTROL_QUERY_BACKUPS_H
+#define XBD_CONTROL_QUERY_BACKUPS_H
+
+#include "control/claim.h"
+#include "control/meta/backups.h"
+#include "control/meta/holder.h"
+#include "engine/health/backups.h"
+
+/* Opens the metadata, and fills a zeroed list. */
+int backups_load(struct cluster *cl, struct meta_backups *out);
+
+/* Those of a schedule that still exist. */
+struct backup_volumes {
+	unsigned n;
+	const struct meta_volume *at[XBD_GROUP_MAX];
+};
+
+struct backup_volumes backup_find_volumes(const struct meta_backup *b,
+					  const struct meta_volumes *all);
+/* Borrows from all arguments. claims: from claims_load, or NULL. It has no `volume` yet. */
+struct backup_state backup_read_state(const struct meta_backup *b,
+				      const struct meta_intents *intents, const json_t *claims);
+/* Shows a run as in progress, until lock_holder_free. That follows in any case. */
+int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const char *host,
+			struct lock_holder **out);
+/* An element of "backups" in "xbd backup list --json". */
+json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes *volumes,
+			const struct backup_state *state, uint64_t now);
+
+#endif

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The files of a series of backups: see proto/backup.md. The calls block, and fail with cl->why. */
+#ifndef XBD_OPS_BACKUP_FOLDER_H
+#define XBD_OPS_BACKUP_FOLDER_H
+
+#include <limits.h>
+
+#include "control/cluster.h"
+#include "ops/backup/series.h"
+
+/* Starts zeroed, except for cl. */
+struct folder {
+	struct cluster *cl;
+	char path[PATH_MAX / 2];
+	struct series series;	    /* after folder_read */
+	const struct backup *named; /* after folder_find; NULL = the path is that of the folder */
+};
+
+void folder_free(struct folder *f);
+/* Lists the backups, and notes the damage that shows without reading their streams. */
+int folder_read(struct folder *f);
+/* The same for the path of a folder or of one of its backups. -ENOENT: it has none. */
+int folder_find(struct folder *f, const char *path);
+/* -XBD_ECORRUPT, unless b can be restored. */
+int folder_check_chain(const struct folder *f, const struct backup *b);
+/* Reads all streams of b from the disk. Damage is no error: it is noted in b and in its directory.
+ */
+int folder_verify(const struct folder *f, struct backup *b);
+/* Returns a descriptor. flags: O_RDONLY, or O_WRONLY for a new file of a begun backup. */
+int folder_open_stream(const struct folder *f, const struct backup *b,
+		       const struct backup_file *file, int flags);
+
+/* Creates the folder for this volume, unless it exists. -XBD_EEXISTS: it is another volume's. */
+int folder_create(const struct folder *f, const struct xbd_uuid *owner);
+/* Fails unless folder_create has made it, as on a mount point without its file system. */
+int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner);
+
+/* The rest is for the holder of the folder's lock. */
+
+/* Names b after the time, or later if the series requires that, and makes its directory. */
+int folder_begin(const struct folder *f, struct backup *b, uint64_t now);
+/* Reads the streams back, and then adds b to the folder, atomically and durably. */
+int folder_commit(const struct folder *f, const struct backup *b);
+/*
+ * Deletes unfinished backups and those past retention, and reads the folder again. fresh: the one
+ * that was just committed, or NULL.
+ */
+int folder_clean(struct folder *f, uint32_t retain, const struct backup *fresh);
+
+#endif

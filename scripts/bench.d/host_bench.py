@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """scripts/bench host: servers that store data and run guests, with the packaged settings.
 
-Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COMMIT] [--peer ceph] [OPTIONS]  (needs root)
+Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COMMIT] [OPTIONS]  (needs root)
        scripts/bench host --offloads [--row LIST] [--minutes N] [OPTIONS]
 
   --row LIST        patterns such as 'down/*,*/vhost/*', which select from the standard rows (default: all). A full
@@ -25,6 +25,8 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
                     If its `xbd export` serves only one volume, each volume has its own
   --peer ceph       also measure Ceph RBD, in the NBD rows except pair and light. It has three OSDs on the same hosts,
                     links and disks, and fio uses librbd. Needs the packages ceph-mon, ceph-osd and ceph-common
+  --vitastor DIR    also measure Vitastor in those rows, except cache and down, in the same way. Its programs and its
+                    engine for the installed fio are below DIR. Needs the packages etcd-server and etcd-client
   --offloads        compare the default with ACK aggregation off and with fan-out off. The exit status is 1 if it is
                     more than 5 % slower in a row
   --minutes N       with --offloads: start no further rounds for undecided rows after this time (default: 5.5)
@@ -56,9 +58,10 @@ from typing import Any
 
 import host_ceph
 import host_offloads
+import host_vitastor
 from bench_lab import BUILD, TREE, Lab, Options, Row, Summary, machine_text, run, summary
 from compare_bench import build_commit, paired_ratios
-from host_lab import Layout, RawDevice, Servers, Xbd, start_lab
+from host_lab import Layout, Peer, RawDevice, Servers, Xbd, start_lab
 from host_load import Load
 from links_bench import PROFILES
 
@@ -156,8 +159,12 @@ def measure_layout(options: argparse.Namespace, layout: Layout, rows: list[str],
         systems.append(start_xbd(options, layout._replace(is_apart=True), "an export per volume"))
     elif layout.volumes > 1:
         systems.append(RawDevice(layout, systems[0].backing))
-    if options.peer and not layout.is_pair and any(host_ceph.has_row(*parse_row(row)) for row in rows):
-        systems.append(host_ceph.Ceph(layout, *choose_links(options, layout), systems[0].backing))
+    if any(Peer.has_row(*parse_row(row)) for row in rows):
+        lab = (layout, *choose_links(options, layout), systems[0].backing)
+        if options.peer and not layout.is_pair:
+            systems.append(host_ceph.Ceph(*lab))
+        if options.vitastor and host_vitastor.Vitastor.has_layout(layout):
+            systems.append(host_vitastor.Vitastor(*lab, options.vitastor))
     runs: dict[str, dict[str, list[Row]]] = {row: {s.label: [] for s in systems} for row in rows}
     for n in range(options.rounds):
         for row in rows:
@@ -230,6 +237,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     p.add_argument("--minutes", type=float)
     p.add_argument("--against", action="append", default=[])
     p.add_argument("--peer", choices=["ceph"])
+    p.add_argument("--vitastor")
     p.add_argument("--links", default="frames", choices=[name for name, links in PROFILES.items() if not links.lost_permille])
     for flag in "--list", "--offloads", "--prefer-xdp":
         p.add_argument(flag, action="store_true")
@@ -241,8 +249,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         p.error(f"a pattern in {options.row} selects no row; --list prints the standard rows")
     if any(value is not None and not 0 < value < 1e6 for value in (options.rounds, options.seconds, options.minutes)):
         p.error("--rounds, --seconds and --minutes must be positive")
-    if options.offloads and (options.against or options.peer or options.rounds):
-        p.error("--offloads takes no --against, --peer or --rounds")
+    if options.offloads and (options.against or options.peer or options.vitastor or options.rounds):
+        p.error("--offloads takes no --against, --peer, --vitastor or --rounds")
     if options.minutes and not options.offloads:
         p.error("--minutes needs --offloads")
     options.rounds, options.minutes = options.rounds or 3, options.minutes or 5.5
@@ -257,6 +265,8 @@ def main(arguments: list[str]) -> None:
         return
     if options.peer:
         host_ceph.find_version()
+    if options.vitastor:
+        host_vitastor.find_programs(options.vitastor)
     if "XBD_BUILD" not in os.environ:
         run(os.path.join(TREE, "scripts", "build"), "user/cmd/xbd", "user/cmd/xbdd")
     setup = {"machine": machine_text(), "links": options.links, "seconds": options.seconds}

@@ -7,8 +7,8 @@ import sys
 import uuid
 from pathlib import Path
 
-from bench_lab import BUILD, Row, run
-from host_lab import Layout, Servers, start_lab
+from bench_lab import BUILD, run
+from host_lab import Layout, Peer, start_lab
 from host_load import Load
 
 DISK_MB = 8192  # sparse
@@ -44,19 +44,13 @@ def find_version() -> str:
     return run("ceph-osd", "--version").split()[2]
 
 
-def has_row(front_end: str, load: Load) -> bool:
-    return front_end == "nbd" and not load.rate
-
-
-class Ceph(Servers):
-    """A monitor on host 1 and an OSD on each host. fio uses librbd directly, so Ceph pays for no front end."""
+class Ceph(Peer):
+    """A monitor on host 1 and an OSD on each host."""
 
     def __init__(self, layout: Layout, mtu: int, options: list[str], backing: str) -> None:
         lab = start_lab(f"Ceph {find_version()}", layout, mtu, [*options, "--backing", backing], BUILD,
                         size_mb=DISK_MB, is_sparse=True)
         super().__init__(lab, layout)
-        for daemon in "export", *self.nodes:
-            lab.run("kill", daemon)
         self.home = f"{self.state}/ceph"
         self.config = f"{self.home}/ceph.conf"
         self.environment = [f"CEPH_CONF={self.config}"]
@@ -104,6 +98,3 @@ class Ceph(Servers):
 
     def fio_words(self, volume: str) -> list[str]:
         return ["--ioengine=rbd", "--pool=rbd", f"--rbdname={volume}"]
-
-    def measure(self, front_end: str, load: Load, seconds: float) -> Row | None:
-        return self.count(lambda: self.run_fio(load, seconds)) if has_row(front_end, load) else None

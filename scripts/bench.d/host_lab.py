@@ -143,6 +143,22 @@ def start_lab(label: str, layout: Layout, mtu: int, options: list[str], build: s
                         *["--witness"] * layout.is_pair, *options])
 
 
+class Peer(Servers):
+    """Another storage system on the lab's disks. fio uses its client library, so it pays for no front end."""
+
+    def __init__(self, lab: Lab, layout: Layout) -> None:
+        super().__init__(lab, layout)
+        for daemon in "export", *self.nodes:
+            lab.run("kill", daemon)
+
+    @staticmethod
+    def has_row(front_end: str, load: Load) -> bool:
+        return front_end == "nbd" and not load.rate
+
+    def measure(self, front_end: str, load: Load, seconds: float) -> Row | None:
+        return self.count(lambda: self.run_fio(load, seconds)) if self.has_row(front_end, load) else None
+
+
 class RawDevice(Servers):
     """The disk of node 1 without a daemon. Each volume is a part of it."""
 

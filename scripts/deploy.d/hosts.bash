@@ -15,6 +15,7 @@ add_host() {
 		usage_error "$1: expected HOST or HOST:DISK, with the disk's whole path, such as host1:/dev/nvme0n1"
 	[[ $list =~ ^(witness|/[^,[:space:]]+(,/[^,[:space:]]+)*)?$ ]] ||
 		usage_error "$1: expected the whole paths of disks, separated by commas"
+	[[ $list != witness || " ${disks[*]} " != *' witness '* ]] || usage_error "$1: a cluster needs only one witness"
 	if [ -z "${disks[$host]+set}" ]; then
 		hosts+=("$host")
 	elif [[ -z $list || -z ${disks[$host]} || "$list ${disks[$host]}" = *witness* ]]; then
@@ -64,6 +65,8 @@ inspect() {
 	if on "$1" sh -s -- "$network" "$bytes" "$force" ${list//,/ } <"$tree/scripts/deploy.d/inspect.sh" >"$work/facts-$1" &&
 		[ -n "$(fact "$1" time)" ]; then
 		echo "lead=$(($(fact "$1" time) - EPOCHSECONDS))" >>"$work/facts-$1"
+		[ -z "$(on "$1" true </dev/null)" ] ||
+			echo 'problem=its login prints text, as from .bashrc: let it do so only on a terminal' >>"$work/facts-$1"
 	else
 		echo 'problem=cannot run commands there as root by SSH' >"$work/facts-$1"
 	fi
@@ -76,11 +79,38 @@ compare() {
 		unfit "$1" "$2 has the same host name, $(fact "$1" name): name each machine once, and give each its own name"
 	((${lead#-} <= CLOCK_SKEW_S)) || unfit "$1" "its clock is ${lead#-} s from that of $2: synchronize them, as with chrony"
 	[[ -z $(fact "$1" cluster) || -z $(fact "$2" cluster) || $(fact "$1" cluster) = $(fact "$2" cluster) ]] ||
-		unfit "$1" "it belongs to another cluster than $2"
+		unfit "$1" "it belongs to another cluster than $2: see \"Starting over\" in xbd(7)"
+}
+
+# check_version HOST NAMED-MEMBERS: an upgrade must reach all members. They are counted, as a cluster can rename them.
+check_version() {
+	local name
+	[ "$(fact "$1" architecture)" = "$architecture" ] ||
+		unfit "$1" "it is $(fact "$1" architecture), and the packages are for $architecture"
+	for name in $(fact "$1" package); do
+		[[ -z $packages || -n $(compgen -G "$packages/${name}_*.deb") ]] || unfit "$1" "it has $name, which $packages lacks"
+	done
+	if dpkg --compare-versions "$(fact "$1" version)" gt "$version"; then
+		unfit "$1" "it has the later version $(fact "$1" version): see \"Downgrading\" in xbd(7)"
+	elif [[ $(fact "$1" member | wc -l) -gt $2 && $(fact "$1" version) != "$version" ]]; then
+		unfit "$1" "this upgrades it from $(fact "$1" version): name all hosts of its cluster: $(fact "$1" member | xargs)"
+	fi
+}
+
+# check_stores HOST NAMED-MEMBERS: the --force of a join would overwrite a store of another cluster.
+check_stores() {
+	local stores
+	stores=$(fact "$1" store | xargs)
+	[[ -n $stores && -z $(fact "$1" cluster) ]] || return 0
+	if [[ $2 = 0 && -z $(fact "$1" unfinished) ]]; then
+		unfit "$1" "$stores has an xbd store: name a host of its cluster too, see \"xbd cluster init --adopt\", or erase it"
+	elif [ -n "$(fact "$1" overwrites)" ]; then
+		unfit "$1" "$stores has an xbd store: add the disks that need --force in a second run"
+	fi
 }
 
 check_hosts() {
-	local host other line reached=() clusters='' system
+	local host other line reached=() members=0 system
 	problems=0
 	# shellcheck source=/dev/null
 	system=$(. "${XBD_OS_RELEASE:-/etc/os-release}" && echo "${ID:-} ${VERSION_ID:-}")
@@ -96,12 +126,14 @@ check_hosts() {
 			compare "$host" "$other"
 		done
 		reached+=("$host")
-		clusters+=$(fact "$host" cluster)
+		[ -z "$(fact "$host" cluster)" ] || members=$((members + 1))
 	done
 	for host in "${reached[@]}"; do
-		[[ -n $clusters || -z $(fact "$host" store) ]] ||
-			unfit "$host" "$(fact "$host" store | xargs) has an xbd store: name a host of its cluster too, or see \"xbd cluster init --adopt\""
+		check_version "$host" "$members"
+		check_stores "$host" "$members"
 	done
+	[[ $members != 0 || ${#hosts[@]} -gt 1 || $problems != 0 ]] ||
+		unfit "$host" "it is in no cluster: to add it to one, name a member too; for a cluster of one host, use \"xbd cluster init\""
 	stop_if_unfit
 }
 
@@ -139,11 +171,7 @@ is_current() {
 check_packages() {
 	local host
 	for host in "${hosts[@]}"; do
-		if [ "$(fact "$host" architecture)" != "$architecture" ]; then
-			unfit "$host" "it is $(fact "$host" architecture), and the packages are for $architecture"
-		elif dpkg --compare-versions "$(fact "$host" version)" gt "$version"; then
-			unfit "$host" "it has the later version $(fact "$host" version): see \"Downgrading\" in xbd(7)"
-		elif ! is_current "$host"; then
+		if ! is_current "$host"; then
 			staging[$host]=$(on "$host" mktemp -d /var/tmp/xbd-deploy.XXXXXX </dev/null)
 			list_packages "$host" | tar -C "$packages" -c -T - | on "$host" tar -C "${staging[$host]}" -x --no-same-owner
 			install_with "$host" --reinstall --simulate ||

@@ -2,7 +2,7 @@
 # shellcheck shell=sh
 # Usage: sh inspect.sh NETWORK FILE-BYTES FORCE DISK...
 # Runs on a host of scripts/deploy, which may lack xbd, and changes nothing. Prints KEY=VALUE lines.
-network=$1 bytes=$2 force=$3
+network=$1 bytes=$2 force=$3 address=''
 shift 3
 
 problem() { echo "problem=$*"; }
@@ -21,13 +21,20 @@ check_system() {
 	echo "address=$address"
 }
 
-# A join that was interrupted has not enabled the agent yet, and is repeated.
+# An interrupted join is repeated. It enables the agent before its nodes, and the manager after them.
 check_membership() {
 	if systemctl --quiet is-enabled xbd-agent 2>/dev/null; then
-		cluster=$(xbd cluster list --json 2>/dev/null </dev/null | sed -n 's/^ *"uuid": *"\([^"]*\)".*/\1/p' | head -n 1)
+		roster=$(xbd cluster list --json 2>/dev/null </dev/null)
+		cluster=$(echo "$roster" | sed -n 's/^  "uuid": "\([^"]*\)".*/\1/p')
 		[ -n "$cluster" ] || problem "its cluster does not respond: run \"xbd cluster list\" there"
 		echo "cluster=$cluster"
-	elif [ -e /etc/xbd/key ] && [ ! -d /etc/xbd/cluster ]; then
+		echo "$roster" | sed -n 's/^      "name": "\([^"]*\)".*/member=\1/p'
+		[ -z "$cluster" ] || [ -z "$address" ] || echo "$roster" | grep -qF "\"$address\"" ||
+			problem "its cluster does not use $network: see \"xbd cluster readdress\", or omit --network"
+		systemctl --quiet is-enabled xbd-manager 2>/dev/null || echo unfinished=1
+	elif [ -d /etc/xbd/cluster ]; then
+		echo unfinished=1
+	elif [ -e /etc/xbd/key ]; then
 		problem "its cluster was set up by hand: convert it with \"xbd cluster init\", or delete /etc/xbd/key"
 	fi
 }
@@ -48,20 +55,33 @@ is_in_use() {
 	[ -b "$1" ] && { lsblk -nro MOUNTPOINT "$1" && lsblk -nro TYPE "$1" | sed '1d; /^part$/d'; } 2>/dev/null | grep -q .
 }
 
+measure() {
+	if [ -b "$1" ]; then blockdev --getsize64 "$1"; else stat -L -c %s "$1"; fi
+}
+
+check_content() {
+	found=$(wipefs --no-act --noheadings --output TYPE "$1" 2>/dev/null | head -n 1)
+	[ -n "$found" ] || [ -z "$(head -c 1M "$1" | tr -d '\0' | head -c 1 | od -An)" ] || found=data
+	if [ -n "$found" ] && [ -z "$force" ]; then
+		problem "$1 contains $found; --force overwrites it"
+	elif [ -n "$found" ]; then
+		echo "overwrites=$1 ($found)"
+	fi
+}
+
 check_disk() {
 	if [ ! -e "$1" ]; then
 		check_new_file "$1"
 	elif [ ! -b "$1" ] && [ ! -f "$1" ]; then
 		problem "$1 is neither a block device nor a file"
 	elif [ "$(head -c 4 "$1" | tr -d '\0')" = XBS1 ]; then
-		# Before its agent is enabled, an interrupted join has stores of its own.
-		[ -n "$force" ] || [ -d /etc/xbd/cluster ] || echo "store=$1"
+		echo "store=$1"
 	elif is_in_use "$1"; then
 		problem "$1 is mounted or in use"
-	elif [ -z "$force" ]; then
-		found=$(wipefs --no-act --noheadings --output TYPE "$1" 2>/dev/null | head -n 1)
-		[ -n "$found" ] || [ -z "$(head -c 1M "$1" | tr -d '\0' | head -c 1 | od -An)" ] || found=data
-		[ -z "$found" ] || problem "$1 contains $found; --force overwrites it"
+	elif [ "$(measure "$1")" -lt $((128 << 20)) ] && { [ -b "$1" ] || [ -z "$bytes" ]; }; then
+		problem "$1 is too small: a store needs at least 128MiB"
+	else
+		check_content "$1"
 	fi
 }
 

@@ -6,6 +6,19 @@
 #include "control/query/daemons.h"
 #include "control/query/hosts.h"
 #include "control/query/service.h"
+#include "sys/io/process_name.h"
+
+static int refuse_served(struct cluster *cl, const struct meta_volume *v, const json_t *status)
+{
+	int pid = (int)daemon_number(status, "client_pid");
+	char process[64] = "";
+
+	if (pid)
+		process_describe(pid, process, sizeof(process));
+	return cluster_fail(cl, -XBD_EINUSE,
+			    "volume %s is in use on this host%s%s: stop its clients first", v->name,
+			    pid ? " by " : "", process);
+}
 
 static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
 {
@@ -18,9 +31,7 @@ static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
 			"the export of volume %s on this host is stopped or hung: end it first",
 			v->name);
 	if (!err && service_owns_worker(get_text(status, "worker")))
-		return cluster_fail(cl, -XBD_EINUSE,
-				    "volume %s is in use on this host: stop its clients first",
-				    v->name);
+		return refuse_served(cl, v, status);
 	return err ? 0
 		   : cluster_fail(cl, -XBD_EINUSE,
 				  "volume %s is exported on this host: stop the export first",

@@ -296,6 +296,7 @@ static void add_status(void *state, json_t *reply)
 {
 	struct nbd_front *x = state;
 	json_t *access = access_json(x), *listen = json_array();
+	uint64_t pid = x->nbd ? nbd_server_find_process(x->nbd) : 0;
 
 	for (size_t i = 0; i < json_array_size(access); i++)
 		json_array_append(listen, json_object_get(json_array_get(access, i), "address"));
@@ -304,6 +305,8 @@ static void add_status(void *state, json_t *reply)
 	if (x->clients.credentials)
 		json_object_set_new(reply, "tls", tls_json(x->clients.credentials));
 	json_object_set_new(reply, "access", access);
+	if (pid)
+		json_object_set_new(reply, "client_pid", json_integer((json_int_t)pid));
 	(void)is_status_ready(x); /* a caller that cannot wait gets the result next time */
 	x->ticket = (struct nbd_ticket){0};
 }

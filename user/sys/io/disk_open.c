@@ -20,6 +20,7 @@
 #include "base/minmax.h"
 #include "sys/io/disk_impl.h"
 #include "sys/io/patience.h"
+#include "sys/io/process_name.h"
 
 #define LOOKED_AT_MS 10000u /* udevd and its like let go sooner, even where all is slow */
 
@@ -49,20 +50,6 @@ static bool is_held(const char *line, const struct stat *st, bool *shared, int *
 	       dev_minor == minor(st->st_dev);
 }
 
-static void process_text(int pid, char *text, size_t size)
-{
-	char path[64], name[32] = "";
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/comm", pid);
-	f = fopen(path, "re");
-	if (f && fgets(name, sizeof(name), f))
-		name[strcspn(name, "\n")] = '\0';
-	if (f)
-		fclose(f);
-	snprintf(text, size, "%s (process %d)", name[0] ? name : "an exited process", pid);
-}
-
 /* Names a process that has the file locked; false if there is none. *shared: it is a read lock, as
  * udevd takes while it probes a disk. */
 static bool holder_text(const struct stat *st, bool *shared, char *text, size_t size)
@@ -78,7 +65,7 @@ static bool holder_text(const struct stat *st, bool *shared, char *text, size_t 
 	if (f)
 		fclose(f);
 	if (found)
-		process_text(pid, text, size);
+		process_describe(pid, text, size);
 	return found;
 }
 

@@ -127,6 +127,8 @@ bool nbd_server_has_work(const struct nbd_server *s);
  * number. Clients without structured replies, such as the kernel, do not reconnect and are kept.
  */
 unsigned nbd_server_drop_outdated(struct nbd_server *s);
+/* The ID of a local process that is a client; 0 = none is known. */
+uint64_t nbd_server_find_process(const struct nbd_server *s);
 
 /*
  * Stops accepting and reading, and closes each connection once its issued requests are complete and

@@ -61,6 +61,15 @@ void nbd_server_verify_writers(struct nbd_server *s)
 			recall_writer(ss);
 }
 
+/* The kernel has no structured replies, and the process that connected it has exited. */
+uint64_t nbd_server_find_process(const struct nbd_server *s)
+{
+	for (const struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++)
+		if (ss->fd >= 0 && ss->conn.structured && ss->identity.process.pid)
+			return ss->identity.process.pid;
+	return 0;
+}
+
 void nbd_writer_begin(struct nbd_env *env, struct nbd_conn *c)
 {
 	const struct nbd_session *ss = nbd_session_of(c);

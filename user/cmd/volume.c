@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/json_items.h"
 #include "base/sector.h"
 #include "control/query/ancestry.h"
 #include "control/query/bases.h"
+#include "control/query/clients.h"
 #include "control/query/daemons.h"
 #include "control/query/domains.h"
 #include "cmd/volume.h"
@@ -299,7 +301,7 @@ static void shard_row(struct out *o, const struct meta_volume *v, uint32_t i)
 }
 
 static int info_text(const struct meta_volume *v, const struct volume_view *live,
-		     const struct volume_list *all)
+		     const struct volume_list *all, const json_t *clients)
 {
 	struct out *o = OUT_NEW(">SHARD", ">AT", ">SIZE", "NODES");
 	struct xbd_record rec;
@@ -341,6 +343,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		printf("class       %s\n", v->class);
 	if (v->standbys.n)
 		printf("standbys    %s\n", STANDBYS_TEXT(&v->standbys));
+	FOR_ITEMS (client, clients)
+		printf("published   to %s\n", json_string_value(client) ?: "?");
 	if (rate_limits_are_set(&v->limits))
 		printf("limits      %s\n", LIMITS_TEXT(&v->limits));
 	if (v->encrypted)
@@ -356,7 +360,7 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 }
 
 static json_t *info_json(const struct meta_volume *v, const struct survey *s,
-			 const struct volume_list *all)
+			 const struct volume_list *all, json_t *clients)
 {
 	const struct volume_view *live = s->volumes.at;
 	json_t *o = volume_json(v);
@@ -367,8 +371,9 @@ static json_t *info_json(const struct meta_volume *v, const struct survey *s,
 			  "copies", (int)live->complete, "owner", live->owner, "owner_host",
 			  live->owner_host, "label", *live->label ? live->label : NULL, "reachable",
 			  live->is_reachable);
-	PACK_INTO(o, "{s:o, s:o, s:o}", "used", number_json(live ? live->used : -1), "warnings",
-		  findings_json(&s->findings), "origin", origin_json(all, v));
+	PACK_INTO(o, "{s:o, s:o, s:o, s:O}", "used", number_json(live ? live->used : -1),
+		  "warnings", findings_json(&s->findings), "origin", origin_json(all, v),
+		  "published_to", clients);
 	return o;
 }
 
@@ -387,6 +392,7 @@ int cmd_volume_info(struct cli *c)
 {
 	struct survey s = {.cl = &c->cluster};
 	struct volume_list all = {0};
+	json_auto_t *clients = NULL;
 	struct meta_volume v;
 	size_t n;
 	int err = cluster_get_volume(&c->cluster, c->line.arg[0], &v);
@@ -395,14 +401,15 @@ int cmd_volume_info(struct cli *c)
 		return cli_result(c, err);
 	if (meta_is_clone(&v))
 		find_origin(c, &v, &all);
+	clients = clients_list_users(&c->cluster, &v);
 	(void)daemons_query(&s.daemons, c->conf.run_dir, v.name, "status");
 	survey_daemons(&s);
 	n = ancestry_sort_first(all.at, all.n, &v.uuid);
 	survey_volume(&s, n ? all.at : &v, n ?: 1);
 	if (c->line.json) {
-		err = cli_json(c, info_json(&v, &s, &all));
+		err = cli_json(c, info_json(&v, &s, &all, clients));
 	} else {
-		err = info_text(&v, s.volumes.at, &all);
+		err = info_text(&v, s.volumes.at, &all, clients);
 		warn_shared_machines(&s.nodes, &v, 1);
 		status_print_findings(&s.findings);
 	}

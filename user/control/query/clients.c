@@ -28,6 +28,17 @@ const char *clients_name_user(struct cluster *cl, const struct meta_volume *v, b
 	return name;
 }
 
+json_t *clients_list_users(struct cluster *cl, const struct meta_volume *v)
+{
+	AUTO(meta_clients) all = {0};
+
+	if (meta_clients_get(cl->meta, &all))
+		return json_null();
+	return json_incref(
+		       json_object_get(meta_clients_find_grant(all.record, &v->uuid), "clients"))
+		       ?: json_array();
+}
+
 int clients_check_local(struct cluster *cl, const struct meta_volume *v)
 {
 	char client[XBD_NAME_MAX + 1];

@@ -15,6 +15,8 @@ int clients_load(struct cluster *cl, struct meta_clients *out);
 /* The first client of a volume, or ""; metadata that cannot be read has none. Keeps cl->why. */
 const char *clients_name_user(struct cluster *cl, const struct meta_volume *v, bool *is_shared,
 			      char name[XBD_NAME_MAX + 1]);
+/* The names of all its clients, as a new reference; null = not known. */
+json_t *clients_list_users(struct cluster *cl, const struct meta_volume *v);
 /* -ERR_UNSAFE: a client outside the cluster has the volume to itself. */
 int clients_check_local(struct cluster *cl, const struct meta_volume *v);
 /* -EBUSY: it has a client outside the cluster, connected or not. Also fails if that is unknown. */

@@ -156,6 +156,8 @@ def sharing():
     first, second = [Controller(H1, one, "both").await_active()], [Controller(H2, one, "both")]
     two = publish("both", "two", "--shared", create=None)
     assert "connected, shared" in xbd("client list")
+    assert "published   to one\npublished   to two\n" in xbd("volume info both")
+    assert json.loads(xbd("--json volume info both"))["published_to"] == ["one", "two"]
     first.append(Controller(H1, two, "both").await_active())
     second.append(Controller(H2, two, "both"))
     for i, path in enumerate(first):

@@ -50,8 +50,8 @@ int cli_list_volumes(struct cli *c, struct meta_volume **v, size_t *n);
 #define CLI_OPTIONS_MAX 8u
 void cli_copy_options(const struct cli *c, const char *options[CLI_OPTIONS_MAX + 1]);
 
-/* In events.c: lists a command that has succeeded in "xbd events", if it is a change. */
-void cli_record_command(struct cli *c);
+/* In events.c: lists a command in "xbd events", if it has changed the cluster. */
+void cli_record_command(struct cli *c, int status);
 /* In notify.c: a child that notifies the operator. 0, or an error in c->cluster. */
 struct child;
 int cli_start_notifier(struct cli *c, struct child *notifier);

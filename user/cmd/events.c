@@ -38,8 +38,8 @@ static void describe_command(const struct cmd_line *line, char text[EVENT_TEXT_M
 	}
 }
 
-/* The command has succeeded, so a failure here is not reported. */
-void cli_record_command(struct cli *c)
+/* A failure here is not reported, as it does not change the command's result. */
+void cli_record_command(struct cli *c, int status)
 {
 	struct xbd_conf conf = c->conf;
 	struct cluster cl = {.conf = &conf};
@@ -47,12 +47,15 @@ void cli_record_command(struct cli *c)
 	const struct passwd *account;
 	json_auto_t *event = NULL;
 
-	if (!command_changes_cluster(&c->line) || !command_has_changed(c))
+	if (!command_changes_cluster(&c->line) ||
+	    !(status == CMD_OK ? command_has_changed(c) : c->cluster.has_changed))
 		return;
 	if (c->line.cmd->id == CMD_cluster_join) /* it has written the location of the metadata */
 		(void)conf_load(c->line.config, &conf, NULL, 0);
 	account = getpwuid(getuid());
 	describe_command(&c->line, text);
+	if (status != CMD_OK)
+		out_append(text, EVENT_TEXT_MAX, " ", "(did not finish)");
 	event_clean_text(getenv("SUDO_USER")
 				 ?: account ? account->pw_name
 					    : "",

@@ -156,8 +156,7 @@ static int run_many(struct cli *c, const struct batch_request *q)
 			"now run \"xbd mirror promote\" with --site or --all at the other site\n");
 	if (q->verb == BATCH_PROMOTE)
 		check_way_back(c, &b);
-	if (f.err && !b.is_refused && skipped + failed < b.n)
-		cli_record_command(c); /* it has changed some mirrors */
+	c->cluster.has_changed |= !b.is_refused && skipped + failed < b.n;
 	return cli_result(c, cluster_restore_failure(&c->cluster, &f));
 }
 

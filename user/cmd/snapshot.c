@@ -131,8 +131,7 @@ int cmd_snapshot_delete(struct cli *c)
 			return CMD_USAGE;
 	for (unsigned i = 0; i < c->line.nargs; i++)
 		status = delete_snapshot(c, c->line.arg[i], list) ?: status;
-	if (status && json_array_size(list))
-		cli_record_command(c);
+	c->cluster.has_changed |= json_array_size(list) > 0;
 	if (status)
 		return status;
 	return c->line.nargs > 1 ? cli_pack(c, "{s:O}", "snapshots", list)

@@ -170,9 +170,9 @@ static int run_command(struct cli *c)
 		cli_note("%s", why);
 	c->cluster.command = c->line.cmd->words;
 	status = commands[c->line.cmd->id](c);
+	cli_record_command(c, status);
 	if (status != CMD_OK)
 		return status;
-	cli_record_command(c);
 	return command_is_change(&c->line) && !c->has_printed_json ? cli_json(c, json_object())
 								   : CMD_OK;
 }

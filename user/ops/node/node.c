@@ -256,7 +256,7 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 	err = err ?: place_node(cl, n, old);
 	if (old && !*n->more && !n->drops_more && !strcmp(old->addr, n->addr))
 		memcpy(n->more, old->more, sizeof(n->more));
-	cl->has_changed |= !old || !is_same_node(old, n);
+	cl->has_changed |= !err && (!old || !is_same_node(old, n));
 	commit_put_addresses(&c, n);
 	commit_put_node(&c, n);
 	if (old && !uuid_equal(&old->store, &n->store))

@@ -262,7 +262,7 @@ static int create_once(struct op *op, const struct volume_request *r)
 		err = store_key(op, &key);
 	wrapping_key_wipe(&key);
 	op_unlock(op);
-	op->cl->has_changed |= !exists;
+	op->cl->has_changed |= !err && !exists;
 	return err ?: exists;
 }
 

@@ -55,19 +55,32 @@ static void add_backup(struct listing *l, const struct folder *f, const struct b
 	l->broken += why != NULL;
 }
 
+/* Newest first, because a backup that proves to be intact again extends the chain. */
+static int verify_folder(struct folder *f)
+{
+	for (size_t i = f->named ? (size_t)(f->named - f->series.at) + 1 : f->series.n; i--;) {
+		int err = folder_verify(f, &f->series.at[i]);
+
+		if (err ||
+		    (f->named && series_find_start(&f->series, f->named) == &f->series.at[i]))
+			return err;
+	}
+	return 0;
+}
+
 /* The path of one backup stands for the chain that its restore reads. */
 static int add_folder(struct listing *l, const char *path)
 {
 	AUTO(folder) f = {.cl = &l->c->cluster};
+	const struct backup *start;
 	int err = folder_find(&f, path);
-	const struct backup *start = f.named ? series_find_start(&f.series, f.named) : NULL;
 
-	FOR_EACH (b, f.series) {
-		if (err || (f.named && (b < start || b > f.named)))
-			continue;
-		err = l->verifies ? folder_verify(&f, b) : 0;
-		add_backup(l, &f, b);
-	}
+	if (!err && l->verifies)
+		err = verify_folder(&f);
+	start = f.named ? series_find_start(&f.series, f.named) : NULL;
+	FOR_EACH (b, f.series)
+		if (!err && (!f.named || (b >= start && b <= f.named)))
+			add_backup(l, &f, b);
 	return cli_result(l->c, err);
 }
 
@@ -131,7 +144,7 @@ static int restore_target(struct cli *c, const struct target *t, json_t *list)
 	c->cluster.has_changed |= !t->is_restored;
 	cli_print(c,
 		  t->is_restored
-			  ? "volume %s was already restored from backup %s, and stays as it is\n"
+			  ? "volume %s is not restored again: it has the snapshot of backup %s\n"
 			  : "volume %s: restored from backup %s\n",
 		  t->name, r->backup->name);
 	if (r->file->is_encrypted && !t->is_restored)

@@ -74,14 +74,13 @@ static void write_backup(struct model *m, uint64_t number, uint32_t full_every)
 static void apply_retention(struct model *m, uint32_t retain)
 {
 	const unsigned chains = count_chains(m);
-	size_t expired = 0;
+	size_t left = m->series.n;
 
-	FOR_EACH (b, m->series)
-		expired += series_is_expired(&m->series, b, retain);
-	while (expired && pick(m, 20))
-		delete_backup(m, --expired);
+	while (left && pick(m, 50))
+		if (series_is_expired(&m->series, &m->at[--left], retain))
+			delete_backup(m, left);
 	assert_true(count_chains(m) >= (chains < retain ? chains : retain));
-	assert_true(expired || count_chains(m) <= retain);
+	assert_true(left || count_chains(m) <= retain);
 }
 
 static void damage_any(struct model *m)
@@ -133,6 +132,8 @@ static void a_volume_that_has_left_its_group_keeps_its_backups(void **state)
 
 	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], 1));
 	assert_true(series_is_expired(&(struct series){at, 3}, &at[1], 1));
+	manifest_decode(NULL, &at[0]);
+	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], 1));
 }
 
 static void a_manifest_names_no_file_outside_its_directory(void **state)

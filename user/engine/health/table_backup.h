@@ -5,7 +5,7 @@
 
 #define BACKUP_FINDINGS(X)                                                                         \
 	X(BACKUP_FAILED, DEGRADED, "volume", "its last backup has failed: {reason}",               \
-	  "host {address} retries, and \"xbd backup run {other}\" there does so at once")          \
+	  "correct that, and run \"xbd backup run {other}\" on host {address}")                    \
 	X(RESTORE_UNFINISHED, DEGRADED, "volume", "it is left of a restore that has stopped",      \
 	  "repeat \"xbd backup restore\", or run \"xbd volume delete {other} --with-snapshots\"")  \
 	X(BACKUP_OVERDUE, DEGRADED, "volume", "its backup is overdue: {reason}",                   \

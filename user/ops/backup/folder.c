@@ -414,10 +414,8 @@ static int verify_newest_chain(struct folder *f, uint32_t retain, const struct b
 
 int folder_clean(struct folder *f, uint32_t retain, const struct backup *fresh)
 {
-	int err = remove_unfinished(f) ?: folder_read(f) ?: verify_newest_chain(f, retain, fresh);
+	int err = folder_read(f) ?: verify_newest_chain(f, retain, fresh);
 
-	if (err || !has_expired(&f->series, retain))
-		return err;
 	/* The newest go first, so that those that remain after a crash can be restored. */
 	for (size_t i = f->series.n; !err && i--;) {
 		const struct backup *b = &f->series.at[i];
@@ -426,5 +424,9 @@ int folder_clean(struct folder *f, uint32_t retain, const struct backup *fresh)
 			err = move_backup(f, PATH(f, "%s", b->name),
 					  PATH(f, "%s" UNFINISHED, b->name));
 	}
-	return err ?: remove_unfinished(f) ?: folder_read(f);
+	err = err ?: folder_read(f);
+	if (err)
+		return err;
+	err = remove_unfinished(f);
+	return fresh ? err : 0; /* what cannot be deleted must not stop new backups */
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
+#include "control/query/mirrors.h"
 #include "ops/backup/backup.h"
 #include "ops/backup/snapshots.h"
 #include "ops/stream/stream.h"
@@ -14,6 +15,19 @@ struct temporary {
 	size_t common_len;
 };
 
+/* The original has the backup's snapshot too, and so has its mirror. */
+static int is_restored(struct cluster *cl, const struct meta_volume *v,
+		       const struct backup_file *file)
+{
+	struct xbd_book_mirror mirror;
+	int err;
+
+	if (uuid_equal(&v->uuid, &file->uuid))
+		return 0;
+	err = mirror_read(cl, v, &mirror);
+	return err || mirror.magic ? err : backup_has_snapshot(cl, v, &file->snapshot);
+}
+
 int backup_check_target(struct cluster *cl, const struct restore *r)
 {
 	AUTO(meta_volume) v = {0};
@@ -24,9 +38,7 @@ int backup_check_target(struct cluster *cl, const struct restore *r)
 	res = cluster_get_volume(cl, r->request.name, &v);
 	if (res)
 		return res == -XBD_ENOTFOUND ? 0 : res;
-	if (!uuid_equal(&v.uuid, &r->file->uuid))
-		res = backup_has_snapshot(cl, &v, &r->file->snapshot);
-	return res
+	return is_restored(cl, &v, r->file)
 		       ?: cluster_fail(
 				  cl, -XBD_EEXISTS,
 				  "volume %s exists, and is never overwritten: rename it, or add "

@@ -48,14 +48,13 @@ const struct backup *series_find_base(const struct series *s, uint32_t full_ever
 	return newest - series_find_start(s, newest) + 1 < full_every ? newest : NULL;
 }
 
-/* volume: NULL = any. */
 static uint32_t count_later_chains(const struct series *s, const struct backup *b,
 				   const struct xbd_uuid *volume)
 {
 	uint32_t n = 0;
 
 	while (++b < s->at + s->n)
-		n += is_intact_full(b) && (!volume || backup_find_file(b, volume));
+		n += is_intact_full(b) && backup_find_file(b, volume);
 	return n;
 }
 
@@ -65,5 +64,5 @@ bool series_is_expired(const struct series *s, const struct backup *b, uint32_t 
 	for (unsigned i = 0; i < b->n; i++)
 		if (count_later_chains(s, b, &b->at[i].uuid) < retain)
 			return false;
-	return count_later_chains(s, b, NULL) >= retain;
+	return b->n;
 }

@@ -48,7 +48,7 @@ const struct backup *series_find_start(const struct series *s, const struct back
 bool series_can_restore(const struct series *s, const struct backup *b);
 /* The backup on which the next one may build; NULL = that must be a full one. */
 const struct backup *series_find_base(const struct series *s, uint32_t full_every);
-/* Each of its volumes is in `retain` later full backups, of which no damage is known. */
+/* Its volumes are known, and each is in `retain` later full backups without known damage. */
 bool series_is_expired(const struct series *s, const struct backup *b, uint32_t retain);
 
 #endif

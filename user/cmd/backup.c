@@ -2,6 +2,7 @@
 /* backup add, run, list, remove */
 #include "cmd/backup.h"
 
+#include <sys/stat.h>
 #include <time.h>
 
 #include "base/json_items.h"
@@ -44,6 +45,16 @@ static void start_timer(struct cli *c)
 		cli_note(TIMER " was not started: run \"xbd backup run --due\" every minute");
 	else if (unit_run((const char *[]){"enable", "--now", TIMER, NULL}))
 		cli_note("no backup runs until \"systemctl enable --now " TIMER "\" succeeds");
+}
+
+static void warn_if_on_root(const char *directory)
+{
+	struct stat st, root;
+
+	if (directory && !stat(directory, &st) && !stat("/", &root) && st.st_dev == root.st_dev)
+		cli_note("%s is on the root file system, so its backups can fill that, and are "
+			 "lost with this host: is the file server mounted?",
+			 directory);
 }
 
 static int add_schedule(struct cli *c, const struct group_names *volumes,
@@ -107,8 +118,10 @@ int cmd_backup_add(struct cli *c)
 				 XBD_GROUP_MAX);
 	else
 		err = cli_read_volumes(c, &volumes) ?: add_schedule(c, &volumes, &r, list);
-	if (json_array_size(list))
+	if (json_array_size(list)) {
+		warn_if_on_root(r.directory);
 		start_timer(c);
+	}
 	return err ?: cli_pack(c, "{s:O}", "schedules", list);
 }
 

@@ -48,13 +48,26 @@ static void note_volume(struct place_targets *t, const struct place_shard *s)
 	}
 }
 
+/*
+ * Thin shards cannot grow into reserved space. So it counts as full if the shard is thin, or if the
+ * move only levels: the target may hold thin ones.
+ */
+static uint64_t count_taken(const struct place_targets *t, const struct place_shard *s,
+			    const struct place_store *to)
+{
+	bool is_thin = (uint64_t)s->data + s->reserved < s->blocks;
+	bool counts_promises = t->must_reserve && (is_thin || t->share);
+
+	return to->filled + s->data + (counts_promises ? to->reserve + s->reserved : 0);
+}
+
 static bool is_eligible(const struct place_targets *t, const struct place_shard *s, uint32_t copy,
 			uint32_t at, enum place_apart apart)
 {
 	const struct place_store *stores = t->task->stores, *to = &stores[at];
 	uint64_t need = (uint64_t)s->data + (t->must_reserve ? s->reserved : 0);
 
-	if (!place_is_of_class(to, s) || (to->filled + s->data) * 100 > to->weight * t->limit ||
+	if (!place_is_of_class(to, s) || count_taken(t, s, to) * 100 > to->weight * t->limit ||
 	    (need && to->filled + need + to->reserve > to->weight) ||
 	    (t->share &&
 	     2 * (to->used + t->given[at]) + s->blocks + t->must_gain > 2 * t->share[at]) ||

@@ -403,8 +403,8 @@
 	X(NODE_GIVEN_UP, NOTE, "node", "given up by the manager, which replaces its replicas",     \
 	  "bring it back, or run \"xbd node remove {node}\" when it is empty")                     \
 	X(REPLICAS_NO_TARGET, NOTE, "cluster",                                                     \
-	  "{n} replica{|s} cannot be placed: no other node is running, in a separate failure "     \
-	  "domain, and has room",                                                                  \
+	  "{n} replica{|s} cannot be placed: no other node is running, of the volume's class, "    \
+	  "in a separate failure domain, and has room",                                            \
 	  "add a node, or free space")                                                             \
 	X(CLUSTER_OUTAGE, NOTE, "cluster",                                                         \
 	  "over a quarter of the machines, or a whole rack or zone, do not respond, so the "       \

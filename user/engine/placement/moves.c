@@ -296,10 +296,16 @@ static bool is_settled(const struct plan *p, const struct place_shard *s)
 
 static void move_to_class(struct plan *p, const struct place_shard *s)
 {
-	FOR_COPIES (s, k)
-		if (!place_is_of_class(&p->stores[s->store[k]], s) &&
-		    move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_CLASS))
+	uint32_t misplaced = 0;
+
+	FOR_COPIES (s, k) {
+		if (place_is_of_class(&p->stores[s->store[k]], s))
+			continue;
+		if (move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_CLASS))
 			return;
+		misplaced++;
+	}
+	p->task->homeless += misplaced;
 }
 
 /* Moves one of the pair that is closest together. */

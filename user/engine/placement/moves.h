@@ -90,7 +90,7 @@ struct place_task {
 	unsigned full_percent;
 	/* Results: replicas that no store can take. */
 	uint32_t stuck;	   /* on drained stores */
-	uint32_t homeless; /* on stores that are out, or still to be added */
+	uint32_t homeless; /* on stores that are out or of another class, or still to be added */
 	/* Optional: how often a volume could not be copied to a store. The fewest are preferred. */
 	uint64_t (*count_stalls)(const void *ctx, uint32_t volume_no, uint32_t store);
 	const void *ctx;

@@ -230,8 +230,9 @@ static int fail_stuck(struct run *r, unsigned long long n, bool is_recorded)
 	return cluster_fail(
 		r->cl, -ENOSPC,
 		"%s %s still holds %llu replica%s that no other node can take: a target "
-		"must be running, hold no replica of the shard, and stay below %u %% full, with "
-		"room for its volumes that are not thin. Add a node and run this command again%s",
+		"must be running, be of the volume's class, hold no replica of the shard, and stay "
+		"below %u %% full, with room for its volumes that are not thin. Add a node and run "
+		"this command again%s",
 		nodes_find(&r->view.nodes, r->req->node) ? "node" : "host", r->req->node, n,
 		PLURAL(n), PLACE_LIMIT_ASKED,
 		is_recorded ? ", or cancel the drain with xbd node undrain"

@@ -329,12 +329,13 @@ int cmd_volume_set(struct cli *c)
 	    (l.bandwidth < RATE_BANDWIDTH_MIN || l.bandwidth > RATE_BANDWIDTH_MAX))
 		return cli_usage(c, "--max-bandwidth: must be 128K to 1T bytes per second, such as "
 				    "100M, or 0 for no limit");
-	if (count && has_limits && cli_result(c, volume_check_limits(&c->cluster, name, l)))
+	/* A wrong option must be refused before another one takes effect. */
+	if (has_limits && cli_result(c, volume_check_limits(&c->cluster, name, l)))
 		return CMD_FAILED;
-	if (count && node && strcmp(node, WITNESS_DECLINED) &&
+	if (node && strcmp(node, WITNESS_DECLINED) &&
 	    cli_result(c, witness_check_name(&c->cluster, name, node)))
 		return CMD_FAILED;
-	if (class && cli_result(c, volume_set_class(&c->cluster, name, class)))
+	if (class && cli_result(c, volume_set_class(&c->cluster, name, class, count)))
 		return CMD_FAILED;
 	if (class)
 		cli_print(c, "volume %s: class %s; the manager or \"xbd rebalance\" moves it\n",

@@ -331,13 +331,14 @@ static int replace_class(struct commit *c, struct meta_volume *v, void *class)
 	return 0;
 }
 
-int volume_set_class(struct cluster *cl, const char *name, const char *class)
+int volume_set_class(struct cluster *cl, const char *name, const char *class, uint32_t replicas)
 {
 	struct op op;
 	int err = begin_edit(&op, cl, name, OP_NODES);
 	const struct commit base = op_commit(&op);
 
 	class_copy(op.v.class, class);
+	op.v.replicas = replicas ?: op.v.replicas;
 	err = err ?: class_check_room(cl, &op.nodes, &op.v);
 	return op_end(&op, err ?: commit_edit_volume(&base, name, replace_class, op.v.class));
 }

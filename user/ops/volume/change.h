@@ -35,8 +35,11 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *limits);
 /* Fails if volume_set_limits() would refuse them. */
 int volume_check_limits(struct cluster *cl, const char *name, struct rate_limits limits);
-/* Only the record: the manager and xbd rebalance move the replicas. class: or CLASS_NONE. */
-int volume_set_class(struct cluster *cl, const char *name, const char *class);
+/*
+ * Only the record: the manager and xbd rebalance move the replicas. class: or CLASS_NONE.
+ * replicas: the number that the caller will set next, which the class must have room for; or 0.
+ */
+int volume_set_class(struct cluster *cl, const char *name, const char *class, uint32_t replicas);
 /* Shorter than INTENT_WHY_MAX; "" removes it. */
 int volume_set_label(struct cluster *cl, const char *name, const char *label);
 /* -XBD_ESTALE if `expected` is given, and the volume has neither that list nor the new one. */

@@ -266,6 +266,13 @@ static int create_once(struct op *op, const struct volume_request *r)
 	return err ?: exists;
 }
 
+/* If a concurrent command has taken the name, the next try compares that volume. */
+static bool should_retry(const struct op *op, const struct volume_request *r, int err)
+{
+	return (err == -EAGAIN || (err == -XBD_EEXISTS && r->may_exist)) && op->v.nshards &&
+	       !op->v.version;
+}
+
 int volume_create(struct cluster *cl, const struct volume_request *r, struct meta_volume *out)
 {
 	struct op op;
@@ -278,7 +285,7 @@ int volume_create(struct cluster *cl, const struct volume_request *r, struct met
 	res = res ?: op_query(&op);
 	res = res ?: GUARD(CREATE_CURRENT, revision_check(cl, &op.nodes));
 	res = res ?: create_once(&op, r);
-	for (int i = 1; res == -EAGAIN && op.v.nshards && !op.v.version && i < CREATE_TRIES; i++)
+	for (int i = 1; should_retry(&op, r, res) && i < CREATE_TRIES; i++)
 		res = request_describe(cl, r, NULL, &op.v) ?: create_once(&op, r);
 	*out = op.v;
 	out->shards = NULL;

@@ -404,6 +404,29 @@ int balance_check(const struct balance *b, struct cluster *cl)
 		b->broken->name, b->broken->name);
 }
 
+static bool joins_a_replica(const struct nodes *nodes, const struct balance_step *s, uint32_t index)
+{
+	const struct meta_shard *shard = &s->volume->shards[index];
+
+	META_MEMBERS (shard, k) {
+		const struct meta_node *n = nodes_find(nodes, shard->member[k].node);
+
+		if (n && node_shares_machine(n, s->to) && !node_shares_machine(n, s->from))
+			return true;
+	}
+	return false;
+}
+
+const struct balance_step *balance_find_colocation(const struct balance *b,
+						   const struct nodes *nodes)
+{
+	for (const struct balance_step *s = b->steps; s < b->steps + b->nsteps; s++)
+		for (uint32_t i = 0; s->why == PLACE_REASON_DRAIN && i < s->volume->nshards; i++)
+			if (s->only[i] && joins_a_replica(nodes, s, i))
+				return s;
+	return NULL;
+}
+
 void balance_free(struct balance *b)
 {
 	for (uint32_t i = 0; i < b->nsteps; i++)

@@ -39,6 +39,9 @@ int balance_fail_count(struct cluster *cl, const struct meta_volume *v, uint32_t
 		       uint32_t possible, uint32_t wanted);
 /* Fails if a volume was left out. */
 int balance_check(const struct balance *b, struct cluster *cl);
+/* A step of a drain that puts two replicas of a shard on one machine, or NULL. */
+const struct balance_step *balance_find_colocation(const struct balance *b,
+						   const struct nodes *nodes);
 void balance_free(struct balance *b);
 
 /* "drain", and "its store is being drained". */

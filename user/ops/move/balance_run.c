@@ -201,6 +201,18 @@ static void follow_step(struct run *r, const struct balance_step *s)
 		note_failure(r, s, -ERR_STALLED);
 }
 
+static void report_plan(struct run *r)
+{
+	const struct balance_step *s = balance_find_colocation(&r->plan, &r->view.nodes);
+
+	r->req->ops->planned(r->req->ctx, &r->plan);
+	if (s)
+		cluster_note(r->cl,
+			     "the drain puts two replicas of volume %s on the machine of node %s, "
+			     "whose failure can then stop it: add a host to avoid that",
+			     s->volume->name, s->to->name);
+}
+
 /* 1 = there is more to do; 0, or an error. */
 static int run_round(struct run *r)
 {
@@ -215,7 +227,7 @@ static int run_round(struct run *r)
 	if (err)
 		return err;
 	if (!r->announced || (!step && !busy)) {
-		r->req->ops->planned(r->req->ctx, &r->plan);
+		report_plan(r);
 		r->announced = r->plan.nsteps;
 	}
 	if (step)
@@ -320,7 +332,7 @@ static int run_dry(struct run *r)
 	err = make_plan(r);
 	if (err)
 		return err;
-	r->req->ops->planned(r->req->ctx, b);
+	report_plan(r);
 	for (uint32_t i = 0; !err && i < b->nsteps; i++)
 		if (!i || b->steps[i].volume != b->steps[i - 1].volume)
 			err = check_reachable(r, b->steps[i].volume);

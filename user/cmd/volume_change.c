@@ -144,24 +144,36 @@ static int close_unless_mapped(struct cluster *cl, const char *volume)
 			    device.name, volume);
 }
 
-/* Scripts and pipelines are never asked. Nor is anybody, for a volume that does not exist. */
-static bool confirm_deletion(struct cli *c, const char *name)
+/* Closes the metadata again, because an answer may take long. */
+static int look_up_uuid(struct cluster *cl, const char *name, struct xbd_uuid *out)
 {
 	AUTO(meta_volume) v = {0};
+	int err = cluster_open(cl, false) ?: cluster_get_volume(cl, name, &v);
+
+	*out = v.uuid;
+	cluster_close(cl);
+	return err;
+}
+
+/* Scripts and pipelines are never asked. Nor is anybody, for a volume that does not exist. */
+static int confirm_deletion(struct cli *c, const char *name)
+{
+	struct xbd_uuid before, now;
 	char answer[16];
-	bool exists;
 
 	if (cmd_opt(&c->line, "yes") || c->line.json || !isatty(STDIN_FILENO) ||
-	    !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
-		return true;
-	exists = cluster_open(&c->cluster, false) ||
-		 cluster_get_volume(&c->cluster, name, &v) != -XBD_ENOTFOUND;
-	cluster_close(&c->cluster); /* the answer may take long */
-	if (!exists)
-		return true;
+	    !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO) ||
+	    look_up_uuid(&c->cluster, name, &before) == -XBD_ENOTFOUND)
+		return 0;
 	fprintf(stderr, "delete volume %s and all of its data? [y/N] ", name);
-	return fgets(answer, sizeof(answer), stdin) &&
-	       (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n"));
+	if (!fgets(answer, sizeof(answer), stdin) ||
+	    (strcasecmp(answer, "y\n") && strcasecmp(answer, "yes\n")))
+		return cli_error(c, -EINTR, "not confirmed: volume %s stays", name);
+	if (look_up_uuid(&c->cluster, name, &now) || uuid_zero(&before) ||
+	    uuid_equal(&before, &now))
+		return 0;
+	return cli_error(c, -XBD_ESTALE, "another volume is now named %s: nothing was deleted",
+			 name);
 }
 
 int cmd_volume_delete(struct cli *c)
@@ -172,8 +184,8 @@ int cmd_volume_delete(struct cli *c)
 	char kept_as[XBD_NAME_MAX + 1] = "";
 	int err;
 
-	if (!confirm_deletion(c, name))
-		return cli_error(c, -EINTR, "not confirmed: volume %s stays", name);
+	if (confirm_deletion(c, name))
+		return CMD_FAILED;
 	err = close_unless_mapped(&c->cluster, name)
 		      ?: mirror_delete_volume(&c->cluster, name, flags, kept_as);
 	if (cli_result(c, err) && err == -ENOTCONN)

@@ -119,6 +119,8 @@ static void info_text(const struct meta_node *n, const struct xbd_info *info)
 
 	printf("node      %s%s\n", n->name, n->witness ? " (witness)" : "");
 	printf("address   %s\n", ADDRESSES_TEXT(n->addr, n->more));
+	if (*n->class)
+		printf("class     %s\n", n->class);
 	printf("state     %s%s%s\n", code ? out_red() : "",
 	       code ? finding_format(code, &args, text) : "running", out_plain());
 	printf("store     %s\n", UUID_TEXT(&info->store));

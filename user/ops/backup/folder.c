@@ -296,8 +296,8 @@ int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner)
 		return err;
 	return cluster_fail(
 		f->cl, -XBD_EEXISTS,
-		"%s has the backups of another volume of this name: rename that folder, "
-		"or choose another directory",
+		"%s has the backups of another volume of this name: move that folder out of "
+		"its directory, or choose another one",
 		f->path);
 }
 
@@ -317,8 +317,8 @@ int folder_create(const struct folder *f, const struct xbd_uuid *owner)
 		if (has_suffix((*e)->d_name, "")) /* retention would delete it */
 			return cluster_fail(
 				f->cl, -XBD_EEXISTS,
-				"%s has backups of an unknown volume: rename that folder, "
-				"or choose another directory",
+				"%s has backups of an unknown volume: move that folder out of its "
+				"directory, or choose another one",
 				f->path);
 	return err ?: save_json(f, PATH(f, OWNER_FILE), o) ?: sync_directory(f, PATH(f, ".."));
 }

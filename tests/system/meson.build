@@ -69,6 +69,7 @@ system_tests = [
         'a_released_pair_becomes_three', ['4f86350b']],
     ['full', 1600, ['packages', 'releases'], 'a_pair_of_f5114b38_becomes_three',
         'a_released_pair_becomes_three', ['f5114b38']],
+    ['full', 600, ['alone'], 'the_demo_works', '../../scripts/demo', []],
     ['default', 300, [], 'bad_usage_is_explained'],
     ['default', 300, [], 'what_the_documents_say_works'],
     ['default', 300, [], 'nbd_clients_work'],

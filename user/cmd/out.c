@@ -60,7 +60,7 @@ struct out *out_new(const char *const *heads)
 	XBD_ASSERT(o && heads[0]);
 	for (; o->cols < OUT_COLUMNS_MAX && heads[o->cols]; o->cols++) {
 		o->is_right[o->cols] = heads[o->cols][0] == '>';
-		o->is_hidden[o->cols] = !*heads[o->cols];
+		o->is_hidden[o->cols] = !strcmp(heads[o->cols], OUT_HIDDEN);
 		row[o->cols] = heads[o->cols] + o->is_right[o->cols];
 	}
 	out_row(o, row);

@@ -24,9 +24,10 @@ const char *out_format_time(int64_t seconds, char text[TIME_CELL_MAX]);
 const char *out_format_size(int64_t bytes, char text[SIZE_TEXT_MAX]);
 
 /*
- * A table with these headings. One that begins with '>' is aligned to the right, and an empty one
- * hides its column. Never NULL.
+ * A table with these headings. One that begins with '>' is aligned to the right, and OUT_HIDDEN
+ * hides a column other than the last. Never NULL.
  */
+#define OUT_HIDDEN   "(hidden)"
 #define OUT_NEW(...) out_new((const char *[OUT_COLUMNS_MAX]){__VA_ARGS__})
 struct out *out_new(const char *const *heads);
 /* Cells that are empty or omitted are shown as "-". */

@@ -181,7 +181,7 @@ static int list_text(const struct volume_list *all, const struct copies *copies)
 	FOR_EACH (v, *all)
 		has_clones |= meta_is_clone(v);
 	o = OUT_NEW("NAME", ">SIZE", ">REPLICAS", "MODE", ">SHARDS", "CREATED", ">USED",
-		    has_clones ? "ORIGIN" : "", "OWNER", ">CLIENTS", ">IOPS");
+		    has_clones ? "ORIGIN" : OUT_HIDDEN, "OWNER", ">CLIENTS", ">IOPS");
 	FOR_EACH (v, *all) {
 		int64_t used = copies_used_in_all(&copies[v - all->at]) * XBD_BLOCK_SIZE;
 		const struct usage u = find_usage(all, &copies[v - all->at]);

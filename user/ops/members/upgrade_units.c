@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/members/upgrade_units.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/guard.h"
@@ -85,10 +86,27 @@ static const char *describe_state(const struct scan *c, const json_t *unit)
 	return "starting";
 }
 
+/*
+ * On stacked overlay file systems the kernel does not mark a replaced file as deleted. Another
+ * inode alone proves nothing there, because each layer may have its own numbers.
+ */
+static bool is_replaced(const char *path, ino_t mapped, const json_t *unit)
+{
+	const int64_t started_ms = (int64_t)(clock_read_ns(CLOCK_REALTIME) / NS_MS) -
+				   (clock_now_ms() - get_start_ms(unit));
+	struct stat st;
+
+	if (strstr(path, DELETED))
+		return true;
+	return !stat(path, &st) && st.st_ino != mapped &&
+	       st.st_ctim.tv_sec * 1000 + st.st_ctim.tv_nsec / (int64_t)NS_MS > started_ms;
+}
+
 /* 1 = the file of its program was replaced. A process that has just ended counts as current. */
-static int has_old_program(struct site *s, const char *unit, json_int_t pid)
+static int has_old_program(struct site *s, const json_t *unit, json_int_t pid)
 {
 	char link[48], path[PATH_MAX];
+	struct stat st;
 	ssize_t len;
 
 	snprintf(link, sizeof(link), "/proc/%lld/exe", (long long)pid);
@@ -97,12 +115,24 @@ static int has_old_program(struct site *s, const char *unit, json_int_t pid)
 		return site_fail(s, -EPERM,
 				 "cannot see which program %s runs (%s): xbd-agent needs "
 				 "CAP_SYS_PTRACE",
-				 unit, strerror(errno));
+				 get_text(unit, "Id"), strerror(errno));
 	path[len < 0 ? 0 : len] = 0;
-	return len > (ssize_t)strlen(DELETED) && !strcmp(path + len - strlen(DELETED), DELETED);
+	return is_replaced(path, stat(link, &st) ? 0 : st.st_ino, unit);
 }
 
-static bool has_old_library(json_int_t pid)
+/* line: "ADDRESSES PERMISSIONS OFFSET DEVICE INODE PATH" */
+static bool is_old_mapping(char *line, const json_t *unit)
+{
+	const char *path = strchr(line, '/');
+	int inode_at = 0;
+
+	line[strcspn(line, "\n")] = 0;
+	(void)sscanf(line, "%*s r-xp %*s %*s %n", &inode_at);
+	return inode_at && path && strstr(path, ".so") &&
+	       is_replaced(path, strtoull(line + inode_at, NULL, 10), unit);
+}
+
+static bool has_old_library(const json_t *unit, json_int_t pid)
 {
 	char path[48], line[PATH_MAX + 128];
 	bool found = false;
@@ -111,7 +141,7 @@ static bool has_old_library(json_int_t pid)
 	snprintf(path, sizeof(path), "/proc/%lld/maps", (long long)pid);
 	maps = fopen(path, "re");
 	while (maps && !found && fgets(line, sizeof(line), maps))
-		found = strstr(line, " r-xp ") && strstr(line, ".so") && strstr(line, DELETED "\n");
+		found = is_old_mapping(line, unit);
 	if (maps)
 		(void)fclose(maps);
 	return found;
@@ -175,13 +205,13 @@ static int add_daemon(struct scan *c, const json_t *unit, json_t *list)
 
 	if (kind == DAEMON_END || !state)
 		return 0;
-	is_old = pid ? has_old_program(c->s, name, pid) : 0;
+	is_old = pid ? has_old_program(c->s, unit, pid) : 0;
 	if (is_old < 0)
 		return is_old;
 	if (is_old)
 		cause = "program";
 	else if (pid && strcmp(state, "starting") &&
-		 has_old_library(pid)) /* or it is still systemd */
+		 has_old_library(unit, pid)) /* or it is still systemd */
 		cause = "library";
 	else if (pid && get_start_ms(unit) < get_number(c->changes, daemon_words[kind]))
 		cause = "settings";

@@ -163,7 +163,7 @@ static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *s
 		}
 		if (!why && !st->unmerged)
 			why = audit_deltas(st, ext, page, &t, seen, data);
-		if (!why && !st->unmerged)
+		if (!why && !st->unmerged && fmt_is_mapped(st->super)) /* else it has no link */
 			why = audit_history(st, cache_find(st, ext, page), t.history, seen);
 		if (why)
 			return why;

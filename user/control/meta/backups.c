@@ -110,8 +110,6 @@ static json_t *encode_schedule(const struct meta_backup *b)
 int meta_backups_encode(struct meta *m, const struct meta_backups *all, char **text)
 {
 	json_t *list = json_array();
-	uint64_t version;
-	char *old;
 	int err = 0;
 
 	for (size_t i = 0; i < all->n; i++)
@@ -120,11 +118,7 @@ int meta_backups_encode(struct meta *m, const struct meta_backups *all, char **t
 	*text = meta_dump(json_pack("{s:o}", "schedules", list));
 	if (err || !*text)
 		return meta_fail(m, -ENOMEM, "out of memory");
-	err = meta_get_optional(m, META_KEY_BACKUPS, &old, &version);
-	if (old)
-		err = meta_fields_keep(&meta_backups_schema, old, text, m->why, sizeof(m->why));
-	free(old);
-	return err;
+	return meta_keep_stored_fields(m, META_KEY_BACKUPS, &meta_backups_schema, text);
 }
 
 struct meta_backup *meta_backups_find(const struct meta_backups *all, const struct xbd_uuid *volume)

@@ -45,6 +45,19 @@ int meta_get_optional(struct meta *m, const char *key, char **text, uint64_t *ve
 	return err == -XBD_ENOTFOUND ? 0 : err;
 }
 
+int meta_keep_stored_fields(struct meta *m, const char *key, const struct meta_schema *schema,
+			    char **text)
+{
+	uint64_t version;
+	char *old;
+	int err = meta_get_optional(m, key, &old, &version);
+
+	if (old)
+		err = meta_fields_keep(schema, old, text, m->why, sizeof(m->why));
+	free(old);
+	return err;
+}
+
 static int list_names(struct meta *m, const char *kind, json_t **names)
 {
 	*names = json_array();

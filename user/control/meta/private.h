@@ -55,4 +55,8 @@ void *meta_list_add(struct meta_list *l, size_t size);
 /* All zero if the records are here to stay. */
 int meta_forward_get(struct meta *m, struct meta_forward *f);
 
+/* Adds the unknown fields of the key's stored record, if it has one, to *text. */
+int meta_keep_stored_fields(struct meta *m, const char *key, const struct meta_schema *schema,
+			    char **text);
+
 #endif

@@ -73,8 +73,6 @@ static json_t *encode_site(const struct meta_site *s)
 int meta_sites_encode(struct meta *m, const struct meta_sites *all, char **text)
 {
 	json_t *list = json_array();
-	uint64_t version;
-	char *old;
 	int err = 0;
 
 	for (unsigned i = 0; i < all->n; i++)
@@ -82,11 +80,7 @@ int meta_sites_encode(struct meta *m, const struct meta_sites *all, char **text)
 	*text = meta_dump(json_pack("{s:o}", "sites", list));
 	if (err || !*text)
 		return meta_fail(m, -ENOMEM, "out of memory");
-	err = meta_get_optional(m, META_KEY_SITES, &old, &version);
-	if (old)
-		err = meta_fields_keep(&meta_sites_schema, old, text, m->why, sizeof(m->why));
-	free(old);
-	return err;
+	return meta_keep_stored_fields(m, META_KEY_SITES, &meta_sites_schema, text);
 }
 
 unsigned meta_sites_find(const struct meta_sites *all, const char *name)

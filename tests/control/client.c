@@ -2,6 +2,7 @@
 /* The front end of every export. Its one client writes unique values, and checks what it reads. */
 #include "base/error.h"
 #include "serve/export/frontend.h"
+#include "serve/frontend/nbd/server.h"
 #include "sim.h"
 #include "volume/volume.h"
 
@@ -181,7 +182,7 @@ static int create(void *state, const struct frontend_args *args)
 
 	k->command = self->command;
 	k->volume_task = args->task;
-	k->blk = args->conf && !self->command->port ? args->blk : NULL;
+	k->blk = args->conf && !args->only_adopts && !self->command->port ? args->blk : NULL;
 	return 0;
 }
 
@@ -190,12 +191,12 @@ static int listen_for_client(void *state)
 	return 0;
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): as in struct frontend_ops */
 static void accept_client(void *state, char *uri, size_t size)
 {
 	static const struct blk_channel_ops ops = {complete};
 	struct client *k = state;
 
-	snprintf(uri, size, "simulated");
 	if (!k->blk)
 		return;
 	blk_channel_open(&k->channel, k->blk, &ops, NULL, k);
@@ -238,19 +239,31 @@ static void add_nothing(void *state, json_t *reply)
 {
 }
 
-static int create_unused(void *state, const struct frontend_args *args)
+static bool pause_nothing(void *state, bool is_paused)
 {
-	return 0;
+	return true;
 }
 
-#define FRONTEND(how)                                                                              \
-	{                                                                                          \
-		.state_bytes = sizeof(struct client), .create = (how),                             \
-		.listen = listen_for_client, .accept = accept_client, .run = run,                  \
-		.has_work = has_work, .drain = drain, .destroy = destroy,                          \
-		.count_clients = count_clients, .get_stats = get_stats, .add_status = add_nothing, \
-		.add_stats = add_nothing                                                           \
-	}
+REPLACE_DATA(ublk_frontend) = {.state_bytes = sizeof(struct client),
+			       .create = create,
+			       .listen = listen_for_client,
+			       .accept = accept_client,
+			       .run = run,
+			       .has_work = has_work,
+			       .drain = drain,
+			       .pause = pause_nothing,
+			       .destroy = destroy,
+			       .count_clients = count_clients,
+			       .get_stats = get_stats,
+			       .add_status = add_nothing,
+			       .add_stats = add_nothing};
 
-REPLACE_DATA(nbd_frontend) = FRONTEND(create);
-REPLACE_DATA(ublk_frontend) = FRONTEND(create_unused);
+/* The NBD server is real, but only the export service gives it clients. */
+REPLACE(int, nbd_server_open, struct nbd_server **out, struct loop *l, struct blk *blk,
+	const struct nbd_server_config *cfg, char *why)
+{
+	struct nbd_server_config adopting = *cfg;
+
+	adopting.only_adopts = true;
+	return REAL(nbd_server_open)(out, l, blk, &adopting, why);
+}

@@ -25,7 +25,7 @@ static uint64_t begin_fault(enum feature fault, bool may_last, const char *what)
 	return world.now + ns;
 }
 
-static void stall(struct process *p, enum feature fault)
+void faults_stall(struct process *p, enum feature fault)
 {
 	uint64_t end = begin_fault(
 		fault, false,
@@ -40,11 +40,13 @@ void on_fuse(void)
 	if (!sim.has_faults)
 		return;
 	if (!has(FAULT_kill) || (has(FAULT_stall) && chance(50))) {
-		stall(self, FAULT_stall);
+		faults_stall(self, FAULT_stall);
 		return;
 	}
 	trace("FAULT: killed");
 	count_coverage(FAULT_kill);
+	if (has(WITH_SERVICE)) /* its volumes are without an owner for a moment */
+		sim.disturbed_until = max_u64(sim.disturbed_until, world.now + 2 * NS_S);
 	if (self->parent && chance(60))
 		process_kill(self, SIGKILL);
 	if (!self->has_ended || chance(60))
@@ -158,7 +160,7 @@ void faults_step(void)
 		process_kill(m->daemon, chance(70) ? SIGKILL : SIGTERM);
 	}
 	if (has(FAULT_hang) && chance(5))
-		stall(m->daemon, FAULT_hang);
+		faults_stall(m->daemon, FAULT_hang);
 	if (has(FAULT_partition) && chance(9))
 		partition();
 	if (has(FAULT_full) && chance(8))

@@ -26,7 +26,14 @@
 
 static const char *const feature_names[] = {
 #define X(name, ...) #name,
-	ACTIONS(X) "manager", "witness", "encryption", "chain", "family", "mirror", FAULTS(X)
+	ACTIONS(X) "manager",
+	"witness",
+	"encryption",
+	"chain",
+	"family",
+	"mirror",
+	"service",
+	FAULTS(X)
 #undef X
 };
 
@@ -245,7 +252,7 @@ static int find_ablated_rule(void)
 static unsigned find_uncovered(void)
 {
 	if (options.seeds == 1 || options.without ||
-	    options.with & (1ull << WITH_FAMILY | 1ull << WITH_MIRROR))
+	    options.with & (1ull << WITH_FAMILY | 1ull << WITH_MIRROR | 1ull << WITH_SERVICE))
 		return FEATURE_COUNT;
 	for (unsigned f = 0; f < ACTION_COUNT; f++)
 		if (!shared->coverage[f])

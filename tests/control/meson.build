@@ -8,7 +8,8 @@ control_sim_src = files('client.c', 'command.c', 'faults.c', 'holds.c', 'main.c'
     'mirror/actions.c', 'mirror/application.c', 'mirror/history.c', 'mirror/link.c', 'mirror/port.c', 'mirror/recovery.c',
     'mirror/catch_up.c', 'mirror/regroup.c',
     'mirror/sites.c', 'port.c', 'script/clients.c', 'script/cluster.c', 'script/commands.c', 'script/play.c',
-    'space.c', 'seam/ballast.c', 'seam/shmem.c',
+    'script/service.c', 'service/guests.c', 'service/link.c', 'service/operator.c', 'service/systemd.c',
+    'space.c', 'seam/ballast.c', 'seam/passing.c', 'seam/shmem.c',
     'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
     'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/older.c', 'seam/process.c', 'seam/system.c')
 replaced = custom_target('replaced', input: control_sim_src, output: 'replaced.txt', capture: true,

@@ -67,9 +67,9 @@ static int listen_for_client(void *state)
 	return 0;
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): as in struct frontend_ops */
 static void accept_client(void *state, char *uri, size_t size)
 {
-	snprintf(uri, size, "simulated");
 	if (port_of(state))
 		port_of(state)->accepts = true;
 }
@@ -109,6 +109,11 @@ static void add_nothing(void *state, json_t *reply)
 {
 }
 
+static bool pause_nothing(void *state, bool is_paused)
+{
+	return true;
+}
+
 REPLACE_DATA(vhost_frontend) = {.state_bytes = sizeof(struct port *),
 				.create = create,
 				.listen = listen_for_client,
@@ -116,6 +121,7 @@ REPLACE_DATA(vhost_frontend) = {.state_bytes = sizeof(struct port *),
 				.run = run,
 				.has_work = has_work,
 				.drain = drain,
+				.pause = pause_nothing,
 				.destroy = destroy,
 				.count_clients = count_clients,
 				.get_stats = get_stats,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* One seed from start to end. */
-#include "sim.h"
+#include "service/service.h"
 
 #define SEED_NODES	 5u /* at most; scripts may use one more */
 #define WALL_NS		 (1800000000 * NS_S)
@@ -195,6 +195,10 @@ static int direct(void *arg)
 		return 0;
 	}
 	start_cluster();
+	if (has(WITH_SERVICE)) {
+		service_run_seed();
+		return 0;
+	}
 	if (has(WITH_FAMILY)) {
 		start_managers();
 		family_run();
@@ -223,11 +227,14 @@ void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without)
 	heap_reset();
 	world.prng = prng_make(seed, 0);
 	for (unsigned f = 0; f < FEATURE_COUNT; f++)
-		sim.features |= (uint64_t)chance(f == DO_snapshot    ? 90
-						 : f <= WITH_MANAGER ? 60
-						 : f < FAULT_kill    ? 15
-								     : 30)
-				<< f;
+		if (f != WITH_SERVICE)
+			sim.features |= (uint64_t)chance(f == DO_snapshot    ? 90
+							 : f <= WITH_MANAGER ? 60
+							 : f < FAULT_kill    ? 15
+									     : 30)
+					<< f;
+	if (with >> WITH_SERVICE & 1) /* its model knows neither */
+		without |= 1ull << FAULT_restore | 1ull << FAULT_full;
 	sim.features = ((sim.features & ~(1ull << WITH_MIRROR)) | with) & ~without;
 	build_machines();
 }

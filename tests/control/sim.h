@@ -52,7 +52,8 @@ enum feature {
 	WITH_ENCRYPTION,
 	WITH_CHAIN,
 	WITH_FAMILY,
-	WITH_MIRROR, /* only on request */
+	WITH_MIRROR, /* only on request, as is the next */
+	WITH_SERVICE,
 #define X(name) FAULT_##name,
 	FAULTS(X)
 #undef X
@@ -84,6 +85,7 @@ struct model_snapshot {
 	struct span span;
 	const struct model_snapshot *sent; /* of a received one: the original */
 	bool exists, may_be_deleted, is_deleted;
+	uint64_t deleted_at; /* only in service/ */
 };
 
 struct model_volume {
@@ -241,6 +243,7 @@ void holds_check_reader(void);
 void faults_begin(void);
 void faults_step(void);
 void faults_aim_at(struct command *c);
+void faults_stall(struct process *p, enum feature fault);
 void faults_cut(unsigned a, unsigned b, uint64_t until);
 void faults_crash(unsigned node, uint64_t until);
 void faults_end(void);

@@ -22,7 +22,8 @@
 	X(sleep) X(down) X(up) X(hang) X(wipe) X(copy) X(name) X(cut) \
 	X(drop) X(heal) X(fill) X(mark) X(restore) X(unchanged) X(keys) X(shards) \
 	X(without) X(divide) X(members) X(damage) X(renames) X(roster) \
-	X(format) X(garble) X(node) X(strew) X(program)
+	X(format) X(garble) X(node) X(strew) X(program) \
+	X(service) X(guest) X(remote) X(get) X(put) X(await) X(leave) X(size)
 /* clang-format on */
 
 struct statement {

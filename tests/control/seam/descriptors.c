@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Descriptors: Unix sockets, pipes and event counters. Writes never block. */
+#include <arpa/inet.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -25,20 +26,48 @@ struct descriptor *descriptor_new(struct process *owner, enum descriptor_kind ki
 	return table[fd];
 }
 
-struct descriptor *descriptor_find(int fd)
+struct descriptor *descriptor_entry(int fd)
 {
 	return (unsigned)fd < COUNT(self->stdio) ? self->stdio[fd]
 	       : (unsigned)fd < DESCRIPTORS	 ? table[fd]
 						 : NULL;
 }
 
+struct descriptor *descriptor_find(int fd)
+{
+	struct descriptor *d = descriptor_entry(fd);
+
+	return d && d->original ? d->original : d;
+}
+
 static struct descriptor *find_own(int fd)
 {
-	struct descriptor *d = descriptor_find(fd);
+	const struct descriptor *d = descriptor_entry(fd);
 
 	if (!d || d->owner != self)
 		violation("bad-descriptor", "process %d uses descriptor %d", self->pid, fd);
-	return d;
+	return descriptor_find(fd);
+}
+
+int descriptor_duplicate(int fd, struct process *owner)
+{
+	struct descriptor *d = descriptor_new(owner, FD_DUPLICATE);
+
+	d->original = find_own(fd);
+	d->original->duplicates++;
+	return d->fd;
+}
+
+void descriptor_take(int fd)
+{
+	XBD_ASSERT(!table[fd]->owner);
+	table[fd]->owner = self;
+}
+
+void descriptor_notify(struct descriptor *d)
+{
+	d->events++;
+	task_wake(d->waiter, world.now);
 }
 
 uint64_t descriptor_ready_at(int fd)
@@ -50,41 +79,59 @@ uint64_t descriptor_ready_at(int fd)
 		return datagram_ready_at(d);
 	if (d->kind == FD_LISTENER)
 		return d->backlog ? 0 : NEVER;
-	return d->position < d->input.len || (d->kind != FD_EVENT && !d->peer) ? 0 : NEVER;
+	if (d->position < d->input.len || d->parcels || d->is_shut)
+		return 0;
+	return d->kind != FD_EVENT && !d->peer ? 0 : NEVER;
 }
 
 static void disconnect(struct descriptor *d)
 {
-	task_wake(d->waiter, world.now);
+	descriptor_notify(d);
 	if (!d->peer)
 		return;
-	task_wake(d->peer->waiter, world.now);
+	descriptor_notify(d->peer);
 	d->peer->peer = NULL;
 	d->peer = NULL;
 }
 
+/* Returns the connections that it has not accepted. */
+static struct descriptor *close_entry(struct descriptor *entry)
+{
+	struct descriptor *d = entry->original ?: entry, *backlog = d->backlog;
+
+	table[entry->fd] = NULL;
+	if (entry != d)
+		free(entry);
+	if (d->duplicates) {
+		d->duplicates--;
+		return NULL;
+	}
+	disconnect(d);
+	if (d->file && d->file->holder == d)
+		d->file->holder = NULL;
+	packed_drop_all(d->parcels);
+	free(d->input.bytes);
+	free(d);
+	return backlog;
+}
+
 static void close_descriptor(struct descriptor *d)
 {
-	while (d) {
-		struct descriptor *next = d->backlog;
+	while (d)
+		d = close_entry(d);
+}
 
-		disconnect(d);
-		if (d->file && d->file->holder == d)
-			d->file->holder = NULL;
-		table[d->fd] = NULL;
-		free(d->input.bytes);
-		free(d);
-		d = next;
-	}
+void descriptor_drop(int fd)
+{
+	XBD_ASSERT(!table[fd]->owner);
+	close_descriptor(table[fd]);
 }
 
 void descriptors_close_all(const struct process *p)
 {
 	for (unsigned fd = 0; fd < DESCRIPTORS; fd++)
-		if (table[fd] && table[fd]->owner == p) {
-			table[fd]->backlog = NULL;
+		if (table[fd] && table[fd]->owner == p)
 			close_descriptor(table[fd]);
-		}
 }
 
 struct descriptor *descriptor_add_peer(struct descriptor *d, struct process *owner)
@@ -106,14 +153,21 @@ int descriptor_accept(int fd)
 
 	d->backlog = first->backlog;
 	first->backlog = NULL;
+	first->owner = self;
 	return first->fd;
+}
+
+REPLACE(int, accept4, int fd, __SOCKADDR_ARG addr, socklen_t *len, int flags)
+{
+	return find_own(fd)->backlog ? descriptor_accept(fd) : fail_with(EAGAIN);
 }
 
 REPLACE(int, close, int fd)
 {
 	if (fd < 0)
 		return fail_with(EBADF);
-	close_descriptor(find_own(fd));
+	find_own(fd);
+	close_descriptor(descriptor_entry(fd));
 	return 0;
 }
 
@@ -135,8 +189,10 @@ REPLACE(ssize_t, read, int fd, void *bytes, size_t len)
 
 static void deliver(struct descriptor *to, const void *bytes, size_t len)
 {
+	if (to->position == to->input.len)
+		to->position = to->input.len = 0;
 	buffer_append(&to->input, bytes, len);
-	task_wake(to->waiter, world.now);
+	descriptor_notify(to);
 }
 
 REPLACE(ssize_t, write, int fd, const void *bytes, size_t len)
@@ -163,6 +219,15 @@ REPLACE(ssize_t, write, int fd, const void *bytes, size_t len)
 	return (ssize_t)len;
 }
 
+static uint64_t find_poll_time(const struct pollfd *p)
+{
+	if (p->fd < 0)
+		return NEVER;
+	if (p->events & POLLIN && !(p->events & POLLOUT))
+		return descriptor_ready_at(p->fd);
+	return p->events & POLLOUT || !find_own(p->fd)->peer ? 0 : NEVER;
+}
+
 REPLACE(int, poll, struct pollfd *fds, nfds_t n, int timeout_ms)
 {
 	uint64_t end = timeout_ms < 0 ? NEVER : world.now + (uint64_t)timeout_ms * NS_MS;
@@ -172,11 +237,11 @@ REPLACE(int, poll, struct pollfd *fds, nfds_t n, int timeout_ms)
 		int ready = 0;
 
 		for (struct pollfd *p = fds; p < fds + n; p++) {
-			uint64_t at = p->fd < 0		    ? NEVER
-				      : p->events & POLLOUT ? 0
-							    : descriptor_ready_at(p->fd);
+			uint64_t at = find_poll_time(p);
 
 			p->revents = (short)(at <= world.now ? p->events : 0);
+			if (at <= world.now && !(p->events & (POLLIN | POLLOUT)))
+				p->revents |= POLLHUP;
 			ready += at <= world.now;
 			next = min_u64(next, at);
 		}
@@ -188,42 +253,76 @@ REPLACE(int, poll, struct pollfd *fds, nfds_t n, int timeout_ms)
 
 REPLACE(int, socket, int family, int type, int protocol)
 {
-	return family == AF_UNIX ? descriptor_new(self, FD_STREAM)->fd : datagram_open();
+	bool is_stream = family == AF_UNIX || (type & 0xf) == SOCK_STREAM;
+
+	return is_stream ? descriptor_new(self, FD_STREAM)->fd : datagram_open();
+}
+
+/* A TCP port is a file of its machine. */
+static const char *name_port(uint16_t port)
+{
+	return format("tcp:%u", port);
 }
 
 REPLACE(int, bind, int fd, __CONST_SOCKADDR_ARG addr, socklen_t len)
 {
+	bool is_unix = addr.__sockaddr__->sa_family == AF_UNIX;
+	const char *path = is_unix ? addr.__sockaddr_un__->sun_path
+				   : name_port(ntohs(addr.__sockaddr_in__->sin_port));
+	const struct file *f = file_find(path);
 	struct descriptor *d = find_own(fd);
 
 	XBD_ASSERT(d->kind == FD_STREAM);
-	if (file_find(addr.__sockaddr_un__->sun_path))
+	if (f && (is_unix || f->holder))
 		return fail_with(EADDRINUSE);
 	d->kind = FD_LISTENER;
-	d->file = file_create(addr.__sockaddr_un__->sun_path, S_IFSOCK);
+	d->peer_pid = self->pid;
+	d->file = file_create(path, S_IFSOCK);
 	d->file->holder = d;
 	return 0;
 }
 
+static int join_backlog(struct descriptor *d, const struct file *f)
+{
+	struct descriptor *last;
+	unsigned waiting = 0;
+
+	if (!f || !f->holder)
+		return fail_with(f ? ECONNREFUSED : ENOENT);
+	for (last = f->holder; last->backlog; last = last->backlog)
+		if (++waiting > 16)
+			return fail_with(EAGAIN);
+	last->backlog = descriptor_add_peer(d, NULL);
+	d->peer_pid = f->holder->peer_pid;
+	d->peer->peer_pid = self->pid;
+	d->peer->peer_machine = self->machine;
+	descriptor_notify(f->holder);
+	return 0;
+}
+
+int descriptor_connect_tcp(unsigned machine, uint16_t port)
+{
+	struct descriptor *d = descriptor_new(self, FD_STREAM);
+	const struct file *f = world.machine[machine].files;
+
+	while (f && strcmp(f->path, name_port(port)))
+		f = f->next;
+	if (!join_backlog(d, f))
+		return d->fd;
+	close_descriptor(d);
+	return -1;
+}
+
 REPLACE(int, connect, int fd, __CONST_SOCKADDR_ARG addr, socklen_t len)
 {
-	struct descriptor *d = find_own(fd), *last;
-	const struct file *f;
-	unsigned waiting = 0;
+	struct descriptor *d = find_own(fd);
 
 	if (d->kind == FD_DATAGRAM) {
 		d->remote = datagram_address(addr.__sockaddr__);
 		return 0;
 	}
 	on_step("connect", addr.__sockaddr_un__->sun_path);
-	f = file_find(addr.__sockaddr_un__->sun_path);
-	if (!f || !f->holder)
-		return fail_with(f ? ECONNREFUSED : ENOENT);
-	for (last = f->holder; last->backlog; last = last->backlog)
-		if (++waiting > 16)
-			return fail_with(EAGAIN);
-	last->backlog = descriptor_add_peer(d, f->holder->owner);
-	task_wake(f->holder->waiter, world.now);
-	return 0;
+	return join_backlog(d, file_find(addr.__sockaddr_un__->sun_path));
 }
 
 /* There are no links here, and an attempt is a step even if the socket is absent. */
@@ -235,16 +334,43 @@ REPLACE(int, foreign_connect, int fd, const struct sockaddr_un *to)
 REPLACE(int, getsockopt, int fd, int level, int name, void *value, socklen_t *len)
 {
 	XBD_ASSERT(name == SO_PEERCRED);
-	*(struct ucred *)value = (struct ucred){.pid = find_own(fd)->peer->owner->pid};
+	*(struct ucred *)value = (struct ucred){.pid = find_own(fd)->peer_pid};
 	return 0;
 }
 
 REPLACE(int, shutdown, int fd, int how)
 {
-	disconnect(find_own(fd));
+	struct descriptor *d = find_own(fd), *reader = how == SHUT_RD ? d : d->peer;
+
+	if (how == SHUT_RDWR || !reader) {
+		disconnect(d);
+		return 0;
+	}
+	reader->is_shut = true;
+	descriptor_notify(reader);
 	return 0;
 }
 
+static int describe_machine(unsigned machine, struct sockaddr_in *out)
+{
+	*out = (struct sockaddr_in){.sin_family = AF_INET};
+	return inet_pton(AF_INET, network_address_text(machine), &out->sin_addr) - 1;
+}
+
+REPLACE(ssize_t, recv, int fd, void *bytes, size_t len, int flags)
+{
+	size_t position = find_own(fd)->position;
+	ssize_t n = read(fd, bytes, len);
+
+	if (flags & MSG_PEEK)
+		find_own(fd)->position = position;
+	return n;
+}
+
+STUB(int, getpeername, describe_machine(find_own(fd)->peer_machine, addr.__sockaddr_in__), int fd,
+     __SOCKADDR_ARG addr, socklen_t *len)
+STUB(int, getsockname, describe_machine(self->machine, addr.__sockaddr_in__), int fd,
+     __SOCKADDR_ARG addr, socklen_t *len)
 STUB(int, listen, 0, int fd, int backlog)
 STUB(int, setsockopt, 0, int fd, int level, int name, const void *value, socklen_t len)
 STUB(int, getrlimit64, (out->rlim_cur = RLIM64_INFINITY, 0), __rlimit_resource_t kind,
@@ -253,7 +379,6 @@ STUB(int, setrlimit64, 0, __rlimit_resource_t kind, const struct rlimit64 *limit
 STUB(int, eventfd, descriptor_new(self, FD_EVENT)->fd, unsigned count, int flags)
 STUB(int, eventfd_read, -(read(fd, value, sizeof(*value)) < 0), int fd, eventfd_t *value)
 STUB(int, eventfd_write, -(write(fd, &value, sizeof(value)) < 0), int fd, eventfd_t value)
-STUB(ssize_t, recv, read(fd, bytes, len), int fd, void *bytes, size_t len, int flags)
 STUB(ssize_t, send, write(fd, bytes, len), int fd, const void *bytes, size_t len, int flags)
 STUB(ssize_t, sendmsg, write(fd, m->msg_iov->iov_base, m->msg_iov->iov_len), int fd,
      const struct msghdr *m, int flags)

@@ -4,11 +4,13 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <glob.h>
+#include <stdarg.h>
 #include <stdio_ext.h>
 #include <sys/stat.h>
 
 #include "seam.h"
 #include "cmd/stdout.h"
+#include "sys/io/clock.h"
 
 #define LISTING_MAX  256u
 #define FOR_FILES(f) for (struct file *f = world.machine[self->machine].files; f; f = f->next)
@@ -47,15 +49,24 @@ void files_remove_stale_sockets(unsigned machine)
 			at = &(*at)->next;
 }
 
+static const char *resolve(int dir, const char *path)
+{
+	if (dir == AT_FDCWD || !*path || *path == '/')
+		return path;
+	return format("%s/%s", descriptor_find(dir)->file->path, path);
+}
+
 REPLACE(int, open64, const char *path, int flags, ...)
 {
-	struct file *f = file_find(path);
+	struct file *f = strcmp(path, "/dev/null") ? file_find(path) : file_create(path, S_IFCHR);
 	struct descriptor *d;
 
 	if (f ? flags & O_EXCL : !(flags & (O_CREAT | O_DIRECTORY)))
 		return fail_with(f ? EEXIST : ENOENT);
 	d = descriptor_new(self, FD_FILE);
 	d->file = f ?: file_create(path, flags & O_DIRECTORY ? S_IFDIR : S_IFREG);
+	if (flags & O_CREAT)
+		d->file->changed_ns = world.now;
 	if (flags & O_TRUNC)
 		d->file->content.len = 0;
 	return d->fd;
@@ -73,29 +84,77 @@ REPLACE(int, unlink, const char *path)
 
 REPLACE(int, renameat, int from_dir, const char *from, int to_dir, const char *to)
 {
-	struct file *f = file_find(from);
+	struct file *f = file_find(resolve(from_dir, from));
 
 	if (!f)
 		return fail_with(ENOENT);
-	__wrap_unlink(to);
-	f->path = strdup(to);
+	__wrap_unlink(resolve(to_dir, to));
+	f->path = strdup(resolve(to_dir, to));
 	return 0;
 }
 
 /* Only to give a temporary file its name, which the caller then unlinks. */
 REPLACE(int, linkat, int from_dir, const char *from, int to_dir, const char *to, int flags)
 {
+	to = resolve(to_dir, to);
 	if (file_find(to))
 		return fail_with(EEXIST);
-	file_create(to, S_IFREG)->content = file_find(from)->content;
+	file_create(to, S_IFREG)->content = file_find(resolve(from_dir, from))->content;
 	return 0;
+}
+
+static int control_lock(struct descriptor *d, int command, struct flock *lock)
+{
+	const struct descriptor *holder = d->file->holder;
+	bool is_foreign = holder && holder->owner != self;
+
+	if (command == F_GETLK)
+		lock->l_type = is_foreign ? F_WRLCK : F_UNLCK;
+	else if (is_foreign)
+		return fail_with(EAGAIN);
+	else
+		d->file->holder = d;
+	return 0;
+}
+
+REPLACE(int, fcntl64, int fd, int command, ...)
+{
+	struct flock *lock;
+	va_list ap;
+
+	if (command == F_DUPFD_CLOEXEC && descriptor_find(fd))
+		return descriptor_duplicate(fd, self);
+	if ((command != F_GETLK && command != F_SETLK) ||
+	    !world.machine[self->machine].runs_service)
+		return fail_with(EINVAL);
+	va_start(ap, command);
+	lock = va_arg(ap, struct flock *);
+	va_end(ap);
+	return control_lock(descriptor_find(fd), command, lock);
+}
+
+/* These two begin at the start of the file, and the first replaces it. */
+REPLACE(ssize_t, pwrite64, int fd, const void *bytes, size_t len, off64_t at)
+{
+	XBD_ASSERT(!at);
+	descriptor_find(fd)->file->content.len = 0;
+	return write(fd, bytes, len);
+}
+
+REPLACE(ssize_t, pread64, int fd, void *bytes, size_t len, off64_t at)
+{
+	XBD_ASSERT(!at && !descriptor_find(fd)->position);
+	return read(fd, bytes, len);
 }
 
 static int describe(const struct file *f, struct stat64 *st)
 {
 	if (!f)
 		return fail_with(ENOENT);
-	*st = (struct stat64){.st_mode = f->type | 0600, .st_size = (off_t)f->content.len};
+	*st = (struct stat64){.st_mode = f->type | 0600,
+			      .st_ino = (uintptr_t)f,
+			      .st_size = (off_t)f->content.len,
+			      .st_mtim = timespec_from_ns(f->changed_ns)};
 	return 0;
 }
 
@@ -104,7 +163,7 @@ REPLACE(int, scandir64, const char *dir, struct dirent64 ***out,
 	int (*compare)(const struct dirent64 **, const struct dirent64 **))
 {
 	struct dirent64 **list = malloc(LISTING_MAX * sizeof(struct dirent64 *)), entry = {0};
-	size_t len = strlen(dir), n = 0;
+	size_t len = strlen(dir) - (strrchr(dir, '/')[1] == 0), n = 0;
 
 	FOR_FILES (f) {
 		if (strncmp(f->path, dir, len) || strrchr(f->path, '/') != f->path + len)
@@ -161,21 +220,25 @@ REPLACE(FILE *, fopen64, const char *path, const char *mode)
 }
 
 STUB(FILE *, fdopen, file_stream(fd, mode), int fd, const char *mode)
-STUB(int, openat64, __wrap_open64(path, flags), int dir, const char *path, int flags, ...)
-STUB(int, unlinkat, unlink(path), int dir, const char *path, int flags)
+STUB(int, openat64, __wrap_open64(resolve(dir, path), flags), int dir, const char *path, int flags,
+     ...)
+STUB(int, unlinkat, unlink(resolve(dir, path)), int dir, const char *path, int flags)
 STUB(int, remove, unlink(path), const char *path)
-STUB(int, mkdirat, !file_create(path, S_IFDIR), int dir, const char *path, mode_t mode)
+STUB(int, mkdirat, !file_create(resolve(dir, path), S_IFDIR), int dir, const char *path,
+     mode_t mode)
+STUB(int, mkdir, !file_create(path, S_IFDIR), const char *path, mode_t mode)
+STUB(int, rmdir, fail_with(ENOTEMPTY), const char *path)
+STUB(int, ftruncate64, 0, int fd, off64_t len)
 STUB(int, access, file_find(path) ? 0 : fail_with(ENOENT), const char *path, int mode)
 STUB(int, stat64, describe(file_find(path), st), const char *path, struct stat64 *st)
 STUB(int, fstat64, describe(descriptor_find(fd)->file, st), int fd, struct stat64 *st)
 STUB(int, lstat64, describe(file_find(path), st), const char *path, struct stat64 *st)
-STUB(int, fstatat64, describe(file_find(path), st), int dir, const char *path, struct stat64 *st,
-     int flags)
+STUB(int, fstatat64, describe(file_find(resolve(dir, path)), st), int dir, const char *path,
+     struct stat64 *st, int flags)
 STUB(int, statx, fail_with(ENOENT), int dir, const char *path, int flags, unsigned mask,
      struct statx *st)
 STUB(DIR *, opendir, (errno = ENOENT, NULL), const char *path)
 STUB(void, globfree64, free(found->gl_pathv), glob64_t *found)
-STUB(int, fcntl64, fail_with(EINVAL), int fd, int command, ...)
 STUB(int, fchmod, 0, int fd, mode_t mode)
 STUB(int, fchown, 0, int fd, uid_t user, gid_t group)
 STUB(int, fchmodat, 0, int dir, const char *path, mode_t mode, int flags)

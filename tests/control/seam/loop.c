@@ -8,7 +8,7 @@
 #include "sys/io/signals.h"
 #include "seam.h"
 
-#define REQUESTS_MAX 64u
+#define REQUESTS_MAX 256u
 #define REQUESTS(l)  ((l)->ring.sq.sqes)
 #define NREQUESTS(l) ((l)->ring.sq.sqe_tail)
 #define OP_CANCELLED IORING_OP_NOP
@@ -54,12 +54,33 @@ REPLACE(void, loop_request_close, struct loop *l, struct loop_request *r)
 	cancel(l, (uintptr_t)&r->cb);
 }
 
+/* It stays, and fires once for each change. `off` has the number of the last one, plus 1. */
+static bool is_edge_poll(const struct io_uring_sqe *r)
+{
+	return r->opcode == IORING_OP_POLL_ADD && r->len & IORING_POLL_ADD_MULTI &&
+	       descriptor_find(r->fd)->kind != FD_DATAGRAM;
+}
+
 static uint64_t ready_at(const struct io_uring_sqe *r)
 {
 	bool reads = r->opcode == IORING_OP_READ || r->opcode == IORING_OP_RECVMSG ||
-		     r->opcode == IORING_OP_ACCEPT || r->opcode == IORING_OP_POLL_ADD;
+		     r->opcode == IORING_OP_RECV || r->opcode == IORING_OP_ACCEPT ||
+		     r->opcode == IORING_OP_POLL_ADD;
+	uint64_t at = reads ? descriptor_ready_at(r->fd) : 0;
 
-	return reads ? descriptor_ready_at(r->fd) : 0;
+	return !at && is_edge_poll(r) && r->off == descriptor_find(r->fd)->events + 1 ? NEVER : at;
+}
+
+static ssize_t send_pieces(int fd, const struct msghdr *m)
+{
+	struct buffer all = {0};
+	ssize_t n;
+
+	for (size_t i = 0; i < m->msg_iovlen; i++)
+		buffer_append(&all, m->msg_iov[i].iov_base, m->msg_iov[i].iov_len);
+	n = write(fd, all.bytes, all.len);
+	free(all.bytes);
+	return n;
 }
 
 static ssize_t execute(struct loop *l, const struct io_uring_sqe *r)
@@ -77,6 +98,7 @@ static ssize_t execute(struct loop *l, const struct io_uring_sqe *r)
 	case IORING_OP_ACCEPT:
 		return descriptor_accept(r->fd);
 	case IORING_OP_READ:
+	case IORING_OP_RECV:
 		return read(r->fd, bytes, r->len);
 	case IORING_OP_RECVMSG:
 		m->msg_controllen = 0;
@@ -85,6 +107,8 @@ static ssize_t execute(struct loop *l, const struct io_uring_sqe *r)
 		return write(r->fd, bytes, min_u64(r->len, 1 + random_below(16384)));
 	case IORING_OP_SEND:
 		return write(r->fd, bytes, r->len);
+	case IORING_OP_SENDMSG:
+		return send_pieces(r->fd, m);
 	default:
 		violation("system-call", "io_uring operation %u is not simulated", r->opcode);
 	}
@@ -99,6 +123,11 @@ static void complete_requests(struct loop *l)
 
 		if (ready_at(&r) > world.now) {
 			i++;
+			continue;
+		}
+		if (is_edge_poll(&r)) {
+			REQUESTS(l)[i++].off = descriptor_find(r.fd)->events + 1;
+			cb->fn(cb, POLLIN, IORING_CQE_F_MORE);
 			continue;
 		}
 		memmove(&REQUESTS(l)[i], &REQUESTS(l)[i + 1], (--NREQUESTS(l) - i) * sizeof(r));
@@ -149,6 +178,9 @@ REPLACE(int, loop_turn, struct loop *l, bool may_sleep)
 		l->busy |= h->busy && h->busy(h);
 	return 0;
 }
+
+STUB(int, loop_submit, 0, struct loop *l)
+STUB(bool, loop_has_events, false, const struct loop *l)
 
 REPLACE(int, loop_signals_start, struct loop_signals *s, struct loop *l)
 {

@@ -102,7 +102,7 @@ static void end_process(struct process *p, int result)
 		if (t->process == p) {
 			t->has_ended = true;
 			t->wake = p->paused_until = 0;
-		} else if (t->process->parent == p && t->main) {
+		} else if (t->process->parent == p && t->main && !t->process->outlives_parent) {
 			process_kill(t->process, SIGTERM);
 		}
 	}
@@ -144,6 +144,19 @@ bool process_await(struct process *p, uint64_t ns)
 	for (uint64_t end = world.now + ns; !p->has_ended && world.now < end;)
 		task_wait(end);
 	return p->has_ended;
+}
+
+struct process *process_find(pid_t pid)
+{
+	return processes[pid];
+}
+
+struct process *process_find_child(const struct process *parent, unsigned n)
+{
+	for (pid_t pid = parent->pid + 1; pid <= last_pid; pid++)
+		if (processes[pid]->parent == parent && !processes[pid]->has_ended && !n--)
+			return processes[pid];
+	return NULL;
 }
 
 /* The steps of children count, too. */

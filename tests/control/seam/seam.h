@@ -50,6 +50,8 @@ struct machine {
 	uint64_t cut_until[MACHINES]; /* packets to that machine are lost */
 	uint64_t delay_ns;	      /* of all packets to it */
 	struct file *files;
+	bool runs_service; /* files can be locked, so status sees what waits there */
+	bool lacks_keys;   /* its key command fails */
 	const char *lacks; /* as an older release: see `without` in ../README.md; may be NULL */
 	/* Of a node. */
 	struct process *daemon;
@@ -100,8 +102,10 @@ struct process {
 	/* As an older release: its commits need no lock; it dies after so many keys of a rename. */
 	bool ignores_locks;
 	unsigned tears_after;
-	bool catches_stop, is_stopping, blocks_signals;
+	bool catches_stop, is_stopping, blocks_signals, outlives_parent;
 	unsigned pending_signals;
+	unsigned busy_percent; /* of a core, as its CPU clock shows */
+	uint64_t cpu_ns, cpu_read_at;
 	struct loop_signals *signals;
 	bool has_ended;
 	int result; /* -1 = killed */
@@ -136,6 +140,7 @@ static inline int fail_with(int err)
 PRINTF(1) void trace(const char *fmt, ...);
 PRINTF(2) _Noreturn void violation(const char *kind, const char *fmt, ...);
 void on_fuse(void);
+void on_worker_exit(struct process *p);
 /* A named point at which a script can stop the caller. */
 void on_step(const char *verb, const char *object);
 void on_volume_record(const char *name, const struct xbd_uuid *uuid);
@@ -156,6 +161,9 @@ void process_pause(struct process *p, uint64_t ns);
 void process_resume(struct process *p);
 /* False = it still runs after that time. */
 bool process_await(struct process *p, uint64_t ns);
+/* Its nth child that still runs, or NULL. */
+struct process *process_find_child(const struct process *parent, unsigned n);
+struct process *process_find(pid_t pid);
 /* A point at which the caller can be killed or paused. */
 void process_step(void);
 struct task *task_current(void);
@@ -166,12 +174,19 @@ void task_wake(struct task *t, uint64_t at);
 
 /* descriptors.c */
 #define DESCRIPTORS 1024u
-enum descriptor_kind { FD_FILE, FD_EVENT, FD_STREAM, FD_LISTENER, FD_DATAGRAM };
+enum descriptor_kind { FD_FILE, FD_EVENT, FD_STREAM, FD_LISTENER, FD_DATAGRAM, FD_DUPLICATE };
 
 struct descriptor {
 	enum descriptor_kind kind;
 	int fd;
-	struct process *owner;
+	struct process *owner; /* NULL = it waits in a backlog, a parcel or the descriptor store */
+	struct descriptor *original; /* DUPLICATE */
+	unsigned duplicates;
+	uint64_t events; /* counts what would wake a multishot poll */
+	bool is_shut;	 /* no more input comes */
+	pid_t peer_pid;
+	unsigned peer_machine;
+	struct packed *parcels; /* STREAM: in its queue */
 	struct task *waiter;
 	struct buffer input; /* EVENT, STREAM */
 	size_t position;
@@ -184,9 +199,18 @@ struct descriptor {
 
 struct descriptor *descriptor_new(struct process *owner, enum descriptor_kind kind);
 struct descriptor *descriptor_find(int fd);
+/* The same, but a duplicate is not resolved. */
+struct descriptor *descriptor_entry(int fd);
 /* When it can be read. The calling task is woken if that changes. */
 uint64_t descriptor_ready_at(int fd);
 int descriptor_accept(int fd);
+int descriptor_duplicate(int fd, struct process *owner);
+/* For one without an owner. */
+void descriptor_take(int fd);
+void descriptor_drop(int fd);
+void descriptor_notify(struct descriptor *d);
+/* A TCP connection to a port of that machine; -1 = refused. */
+int descriptor_connect_tcp(unsigned machine, uint16_t port);
 struct descriptor *descriptor_add_peer(struct descriptor *d, struct process *owner);
 void descriptors_pipe(struct process *from, struct process *to);
 void descriptors_close_all(const struct process *p);
@@ -197,13 +221,19 @@ struct file {
 	char *path;
 	mode_t type;
 	struct buffer content;
-	struct descriptor *holder; /* listens on it */
+	struct descriptor *holder; /* listens on it, or has locked it */
+	uint64_t changed_ns;
 };
 
 struct file *file_find(const char *path);
 struct file *file_create(const char *path, mode_t type);
 void files_remove_stale_sockets(unsigned machine);
 FILE *file_stream(int fd, const char *mode);
+
+/* passing.c */
+void packed_drop_all(struct packed *first);
+/* As when the caller's unit has stopped for good. */
+void descriptor_store_clear(void);
 
 /* network.c */
 const char *network_address_text(unsigned machine);

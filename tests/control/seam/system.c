@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Clocks, random numbers, identity, settings and logs; and the wall around the simulation. */
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <malloc.h>
+#include <net/if.h>
 #include <jansson.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -16,10 +19,13 @@
 #include "cmd/cli.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "control/meta/follow.h"
 #include "serve/device/device.h"
 #include "sys/io/clock.h"
 #include "sys/io/clofork.h"
 #include "sys/io/cpu.h"
+#include "sys/io/foreign.h"
+#include "sys/io/lock.h"
 #include "sys/io/log.h"
 #include "sys/keys/keys.h"
 #include "sys/keys/seal.h"
@@ -79,6 +85,12 @@ REPLACE(int, clock_gettime, clockid_t clock, struct timespec *ts)
 {
 	const struct machine *m = &world.machine[self->machine];
 
+	if (clock == CLOCK_THREAD_CPUTIME_ID) {
+		self->cpu_ns += (world.now - self->cpu_read_at) * self->busy_percent / 100;
+		self->cpu_read_at = world.now;
+		*ts = timespec_from_ns(self->cpu_ns);
+		return 0;
+	}
 	*ts = timespec_from_ns(world.now + (clock == CLOCK_REALTIME ? m->wall_ns : m->boot_ns));
 	return 0;
 }
@@ -184,7 +196,7 @@ REPLACE(void, xbd_assert_failed, const char *expr, const char *file, int line)
 REPLACE(int, wrapping_key_load, struct wrapping_key *key, const struct key_source *source,
 	char *why, size_t why_size)
 {
-	if (!strcmp(source->command ?: "", "false")) {
+	if (!strcmp(source->command ?: "", "false") || world.machine[self->machine].lacks_keys) {
 		snprintf(why, why_size, "the key command has failed");
 		return -ENOKEY;
 	}
@@ -193,6 +205,38 @@ REPLACE(int, wrapping_key_load, struct wrapping_key *key, const struct key_sourc
 	return 0;
 }
 
+/* A host has four CPUs, and all of them are idle. */
+REPLACE(long, sysconf, int name)
+{
+	return name == _SC_NPROCESSORS_ONLN ? 4 : REAL(sysconf)(name);
+}
+
+REPLACE(struct cpu_machine, cpu_read_machine, void)
+{
+	return (struct cpu_machine){.total = world.now / NS_MS, .idle = world.now / NS_MS};
+}
+
+REPLACE(int, getifaddrs, struct ifaddrs **out)
+{
+	struct sockaddr_in *in = calloc(2, sizeof(*in));
+
+	in[0].sin_family = in[1].sin_family = AF_INET;
+	inet_pton(AF_INET, network_address_text(self->machine), &in[0].sin_addr);
+	inet_pton(AF_INET, "255.255.255.0", &in[1].sin_addr);
+	*out = calloc(1, sizeof(**out));
+	**out = (struct ifaddrs){.ifa_name = "eth0",
+				 .ifa_flags = IFF_UP,
+				 .ifa_addr = (struct sockaddr *)&in[0],
+				 .ifa_netmask = (struct sockaddr *)&in[1]};
+	return 0;
+}
+
+STUB(void, freeifaddrs, (free(all->ifa_addr), free(all)), struct ifaddrs *all)
+STUB(void, meta_preload, (void)0, const char *location)
+STUB(int, mallopt, 1, int parameter, int value)
+STUB(int, lock_take, 0, struct lock *l, unsigned ms)
+STUB(void, lock_release, (void)0, struct lock *l)
+STUB(int, foreign_set_socket_access, 0, const char *path, gid_t group, mode_t mode)
 STUB(int, RAND_bytes, getrandom(bytes, (size_t)len, 0) > 0, unsigned char *bytes, int len)
 STUB(int, RAND_priv_bytes, RAND_bytes(bytes, len), unsigned char *bytes, int len)
 STUB(pid_t, getpid, self->pid, void)

@@ -444,7 +444,7 @@ static int serve_link(struct link *l)
 
 int on_demand_run(const char *name)
 {
-	static struct xbd_conf conf;
+	struct xbd_conf conf;
 	struct link l = {.orders = move_standard_fd(STDIN_FILENO),
 			 .mailbox = move_standard_fd(STDOUT_FILENO)};
 	int err;

@@ -62,6 +62,8 @@ static int collect(struct cli *c, struct reports *before, struct survey *s)
 	diagnose_resync_rates(&s->findings, before, &s->daemons);
 	return check_query(c, err, name,
 			   s->daemons.n || s->waiting.n || device_list(name, NULL, 0) ||
+				   survey_health(s) ==
+					   HEALTH_DOWN || /* the service cannot be queried */
 				   (name && service_offers(&c->cluster, name)));
 }
 

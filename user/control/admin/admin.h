@@ -90,6 +90,9 @@ void admin_ask(struct admin_question *q, unsigned n, unsigned timeout_ms);
 
 /* Client: 0 if a daemon serves `path`, or an error as of admin_pid. Never waits. */
 int admin_probe(const char *path);
+/* Client: does a process have this stream socket, of any protocol? Leaves nothing in its backlog.
+ */
+bool admin_is_bound(const char *path);
 /* Client: process id of the daemon that serves `path`, or negative errno. */
 int admin_pid(const char *path);
 

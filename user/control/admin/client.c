@@ -34,7 +34,7 @@ int admin_path(char *buf, size_t size, const char *run_dir, const char *kind, co
 }
 
 /* A socket that is connected, or -EAGAIN: too many others wait, and this cannot be polled for. */
-static int connect_socket(const char *path)
+static int connect_socket(const char *path, int type)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	int fd, err;
@@ -42,7 +42,7 @@ static int connect_socket(const char *path)
 	if (strlen(path) >= sizeof(sa.sun_path))
 		return -ENAMETOOLONG;
 	memcpy(sa.sun_path, path, strlen(path) + 1);
-	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return -errno;
 	err = foreign_connect(fd, &sa);
@@ -56,19 +56,29 @@ static int connect_patiently(const char *path)
 	int64_t deadline_ms = clock_now_ms() + ADMIN_CALL_TIMEOUT_MS;
 	int fd;
 
-	while ((fd = connect_socket(path)) == -EAGAIN && clock_now_ms() < deadline_ms)
+	while ((fd = connect_socket(path, SOCK_STREAM)) == -EAGAIN && clock_now_ms() < deadline_ms)
 		clock_sleep_ms(RETRY_MS);
 	return fd == -EAGAIN ? -ETIMEDOUT : fd;
 }
 
 int admin_probe(const char *path)
 {
-	int fd = connect_socket(path);
+	int fd = connect_socket(path, SOCK_STREAM);
 
 	if (fd < 0)
 		return fd == -EAGAIN ? 0 : fd;
 	close(fd);
 	return 0;
+}
+
+/* The kernel compares the types only after it has found the socket. */
+bool admin_is_bound(const char *path)
+{
+	int fd = connect_socket(path, SOCK_DGRAM);
+
+	if (fd >= 0)
+		close(fd);
+	return fd == -EPROTOTYPE;
 }
 
 int admin_pid(const char *path)
@@ -151,7 +161,7 @@ static int receive_answer(struct exchange *e)
 static void step_exchange(struct exchange *e, const char *path)
 {
 	if (e->fd < 0) {
-		e->fd = connect_socket(path);
+		e->fd = connect_socket(path, SOCK_STREAM);
 		e->err = e->fd < 0 ? e->fd : 0;
 		if (e->err)
 			return;

@@ -30,6 +30,7 @@ control_src += files(
     'remotes.c',
     'revision.c',
     'service.c',
+    'service_health.c',
     'take_over.c',
     'unlock.c',
     'view.c',

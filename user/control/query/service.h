@@ -35,7 +35,13 @@ int service_demand(struct cluster *cl, const struct service_demand *d);
 bool service_publishes(struct cluster *cl, const char *volume);
 /* It may still be reading the volume's record, and have no control socket for it. */
 bool service_has_open(struct cluster *cl, const char *volume);
+/* It listens, but may hang. Never waits. */
 bool service_runs(const char *run_dir);
+/*
+ * Adds a finding about `host`, which is this one, if its service hangs, has crashed, or is awaited
+ * by clients, and returns its level. Only then does this take seconds.
+ */
+enum health service_diagnose(struct findings *l, const struct xbd_conf *conf, const char *host);
 /* With its snapshots, unless they have clients. Vacating it through the nodes takes seconds. */
 void service_close(struct cluster *cl, const char *volume);
 /* Makes it give up the sockets. -XBD_EINUSE, with cl->why: the volume has clients there. */

@@ -141,13 +141,16 @@ void diagnose_host(struct findings *l, struct findings *notes, const struct host
 			     .reason = "the report of its agent cannot be decoded");
 	if (*get_text(h->report, "problem"))
 		FINDINGS_ADD(l, AGENT_PROBLEM, .reason = get_text(h->report, "problem"));
-	if (json_is_false(json_object_get(h->report, "service")))
-		FINDINGS_ADD(l, SERVICE_NOT_RUNNING, 0);
 	if (room && json_integer_value(room) < HOST_FREE_MIN)
 		FINDINGS_ADD(l, HOST_SPACE_LOW, .n = NUMBER(json_integer_value(room) >> 20));
 	check_etcd(l, notes, h);
 	for (size_t i = 0; i < json_array_size(reported); i++)
 		relay_decode(l, h->name, json_array_get(reported, i));
+	findings_about(l, "host", h->name, HEALTH_GOOD);
+	/* The host's own finding names the cause. */
+	if (json_is_false(json_object_get(h->report, "service")) &&
+	    !findings_find(l, FINDING_SERVICE_NOT_RUNNING, "host", h->name))
+		FINDINGS_ADD(l, SERVICE_NOT_RUNNING, 0);
 }
 
 /* "disk /dev/sdb (serial number S1) in host host2" */

@@ -19,6 +19,7 @@ bool finding_is_host_only(const struct finding *f)
 	case FINDING_DAEMON_DENIED:
 	case FINDING_DAEMON_QUERY_FAILED:
 	case FINDING_CHECK_FAILED:
+	case FINDING_SERVICE_NOT_RUNNING:
 	case FINDING_DEVICE_STALE:
 	case FINDING_DEVICE_WAITING:
 	case FINDING_SWAP_ON_VOLUME:
@@ -54,12 +55,13 @@ bool finding_is_host_only(const struct finding *f)
 	}
 }
 
-/* A busy daemon misses one short timeout now and then, and a device waits during a restart. */
+/* A busy daemon misses one short timeout now and then, and clients wait during a restart. */
 static bool is_confirmed(const struct finding *f, const json_t *before, json_t *now)
 {
 	char key[sizeof(f->kind) + sizeof(f->name) + 1];
 
-	if (finding_table[f->code].severity != HEALTH_UNKNOWN && f->code != FINDING_DEVICE_WAITING)
+	if (finding_table[f->code].severity != HEALTH_UNKNOWN &&
+	    f->code != FINDING_DEVICE_WAITING && f->code != FINDING_SERVICE_NOT_RUNNING)
 		return true;
 	snprintf(key, sizeof(key), "%s/%s", f->kind, f->name);
 	json_object_set_new(now, key, json_true());
@@ -124,6 +126,8 @@ static enum health decode_level(enum finding_code code, const char *kind, const 
 
 	if (code == FINDING_DAEMON_EXITED && !strcmp(kind, "export"))
 		return HEALTH_DOWN;
+	if (code == FINDING_SERVICE_NOT_RUNNING && !strcmp(kind, "host")) /* it has no notice */
+		return level;
 	return level == HEALTH_DOWN && code != FINDING_PROBLEM_NOT_KNOWN ? HEALTH_NOTE : level;
 }
 

@@ -171,6 +171,24 @@ static void check_agent(struct survey *s)
 			     .reason = get_text(report, "problem"));
 }
 
+/* This finding replaces the one from the report of this host's agent, which is older. */
+static enum health check_service(struct survey *s)
+{
+	const struct host_view *self = survey_find_self(s);
+	struct findings *l = survey_about_host(s);
+	const char *host = self ? self->name : s->host;
+	enum health level = service_diagnose(l, s->cl->conf, host);
+	struct finding *first = findings_find(l, FINDING_SERVICE_NOT_RUNNING, "host", host);
+	struct finding *own = first && level ? &l->at[l->n - 1] : NULL;
+
+	if (own && own != first && own->code == first->code) {
+		own->is_cluster_wide = first->is_cluster_wide;
+		*first = *own;
+		l->n--;
+	}
+	return level;
+}
+
 /* What only the whole host's status covers. */
 static void check_host(struct survey *s)
 {
@@ -178,6 +196,8 @@ static void check_host(struct survey *s)
 
 	survey_cluster(s);
 	check_agent(s);
+	if (check_service(s))
+		return;
 	if (s->daemons.n || s->waiting.n || s->hosts.n) /* the roster tells what should run */
 		return;
 	if (service_runs(s->cl->conf->run_dir))
@@ -331,6 +351,8 @@ void survey_all(struct survey *s, const char *name, const char *config)
 		check_host(s);
 	else if (!s->is_local)
 		check_damage(s, name);
+	if (name ? !s->daemons.n : s->is_local) /* a closed volume depends on the service */
+		(void)check_service(s);
 	if (!name)
 		check_certificates(s);
 	FOR_EACH (w, s->waiting) {

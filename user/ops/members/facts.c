@@ -196,6 +196,7 @@ static json_t *list_findings(const struct site *s, struct facts *f, const struct
 	if (err)
 		FINDINGS_ADD(&all, CHECK_FAILED, .other = s->conf.run_dir,
 			     .reason = xbd_strerror(err));
+	(void)service_diagnose(&all, &s->conf, get_text(s->self, "name"));
 	list = relay_encode(&all, FINDINGS_MAX, &f->failed);
 	findings_free(&all);
 	return list;

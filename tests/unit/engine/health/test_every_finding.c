@@ -213,6 +213,13 @@ static void the_health_of_a_daemon_arrives_but_only_exports_are_down(void **stat
 	}
 }
 
+static void a_service_whose_clients_wait_is_down_on_both_hosts(void **state)
+{
+	for (enum publisher by = 0; by < PUBLISHERS; by++)
+		assert_int_equal(relay_one(FINDING_SERVICE_NOT_RUNNING, "host", HEALTH_DOWN, by),
+				 HEALTH_DOWN);
+}
+
 static int set_up(void **state)
 {
 	snprintf(conf.meta, sizeof(conf.meta), "%s/xbd-findings-XXXXXX",
@@ -240,6 +247,7 @@ int main(void)
 		cmocka_unit_test(every_finding_has_its_severity_on_both_hosts),
 		cmocka_unit_test(no_text_hides_a_finding),
 		cmocka_unit_test(the_health_of_a_daemon_arrives_but_only_exports_are_down),
+		cmocka_unit_test(a_service_whose_clients_wait_is_down_on_both_hosts),
 	};
 
 	return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -231,6 +231,14 @@ static void the_export_service_stands_for_the_standbys_of_its_host(void **state)
 	assert_false(host_offers_volume(&h, "v"));
 	expect_codes(&l, "SERVICE_NOT_RUNNING");
 
+	h = make_host("{'version':'1','service':false,'findings':[{'code':'SERVICE_NOT_RUNNING',"
+		      "'kind':'host','name':'h','level':'down','cause':'it hangs'}]}");
+	h.name = "h";
+	l = (struct findings){0};
+	diagnose_host(&l, &notes, &h);
+	assert_non_null(strstr(l.at->cause, "it hangs"));
+	expect_codes(&l, "SERVICE_NOT_RUNNING");
+
 	volume_tag("v", tag);
 	snprintf(text, sizeof(text), "{'standbys':'','service':true,'unserved':'%s'}", tag);
 	h = make_host(text);

@@ -125,7 +125,7 @@ static int load_snapshot(struct volume_plan *p, struct cluster *cl, const char *
 
 	memset(p, 0, sizeof(*p));
 	XBD_ASSERT(err);
-	err = err < 0 ? err : view_plan_load(cl, volume, name, with_older, &p->snapshot);
+	err = err < 0 ? err : view_plan_look_up(cl, volume, name, with_older, &p->snapshot);
 	if (err)
 		return err;
 	p->v = p->snapshot->v;

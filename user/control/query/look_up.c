@@ -8,9 +8,16 @@
 #include "control/query/reconcile.h"
 #include "control/query/revision.h"
 
+enum scope {
+	SCOPE_VOLUME,
+	SCOPE_ALL,
+	SCOPE_READER, /* of one volume, but etcd stays open, because a copy has no locks */
+};
+
 /* Go on with a snapshot of what the volume needs, and keep it for the day when etcd is gone. */
-static int keep_last_copy(struct cluster *cl, const char *name, bool of_all)
+static int keep_last_copy(struct cluster *cl, const char *name, enum scope scope)
 {
+	const bool of_all = scope == SCOPE_ALL;
 	char why[META_WHY_MAX];
 	AUTO(meta_volume) v = {0};
 	struct meta *snapshot;
@@ -28,18 +35,22 @@ static int keep_last_copy(struct cluster *cl, const char *name, bool of_all)
 			     "%s: volume %s cannot be opened on this host while etcd is down; set "
 			     "etcd.copy_dir to a directory that this user can write to",
 			     why, name);
+	if (scope == SCOPE_READER) {
+		meta_close(snapshot);
+		return 0;
+	}
 	cluster_close(cl);
 	cl->meta = snapshot;
 	return 0;
 }
 
-static int open_records(struct cluster *cl, const char *name, bool of_all)
+static int open_records(struct cluster *cl, const char *name, enum scope scope)
 {
 	struct meta *copy;
 	int err = cluster_open(cl, false);
 
 	if (!err && meta_is_remote(cl->meta))
-		err = keep_last_copy(cl, name, of_all);
+		err = keep_last_copy(cl, name, scope);
 	if (err != META_EUNREACHABLE || meta_last_copy_load(&copy, cl->conf, name))
 		return err;
 	cluster_note(cl, "%s", cl->why);
@@ -51,7 +62,34 @@ static int open_records(struct cluster *cl, const char *name, bool of_all)
 
 int volume_open_all_records(struct cluster *cl, const struct xbd_uuid *volume)
 {
-	return open_records(cl, UUID_TEXT(volume), true);
+	return open_records(cl, UUID_TEXT(volume), SCOPE_ALL);
+}
+
+int volume_open_for_reader(struct cluster *cl, const char *name)
+{
+	return open_records(cl, name, SCOPE_READER);
+}
+
+int volume_list_for_reader(struct cluster *cl, const struct xbd_uuid *base,
+			   struct meta_volumes *all)
+{
+	struct cluster own = {.conf = cl->conf, .stop_fd = cl->stop_fd};
+	bool uses_copy = meta_is_snapshot(cl->meta);
+	int err;
+
+	if (!uses_copy && !meta_is_remote(cl->meta))
+		return cluster_list_volumes(cl, all);
+	if (uses_copy) /* etcd has had its timeout */
+		err = meta_last_copy_load(&own.meta, cl->conf, UUID_TEXT(base));
+	else
+		err = volume_open_all_records(&own, base);
+	err = err ?: cluster_list_volumes(&own, all);
+	cluster_close(&own);
+	if (uses_copy && (err || !ancestry_find(all->at, all->n, base)))
+		return cluster_fail(cl, META_EUNREACHABLE,
+				    "etcd does not respond, and this host's cached copy of the "
+				    "metadata lacks a base of the snapshot");
+	return err ? cluster_fail(cl, err, "%s", own.why) : 0;
 }
 
 int volume_explain_outcome(struct cluster *cl, const char *name, int outcome,
@@ -145,7 +183,7 @@ int volume_check_record(struct cluster *cl, const struct nodes *nodes, const cha
 int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, struct meta_volume *v)
 {
 	AUTO(nodes) nodes = {0};
-	int res = open_records(cl, name, false) ?: cluster_get_volume(cl, name, v);
+	int res = open_records(cl, name, SCOPE_VOLUME) ?: cluster_get_volume(cl, name, v);
 
 	if (res)
 		return res;

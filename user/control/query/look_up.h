@@ -21,6 +21,12 @@ int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms,
 /* Opens the metadata likewise, with all volumes, to find this one and its ancestors by UUID. */
 int volume_open_all_records(struct cluster *cl, const struct xbd_uuid *volume);
 
+/* Likewise for a snapshot's reader. cl->meta is a copy only if etcd cannot be reached. */
+int volume_open_for_reader(struct cluster *cl, const char *name);
+/* After that: all volumes, to find `base` and its ancestors. They are cached too. */
+int volume_list_for_reader(struct cluster *cl, const struct xbd_uuid *base,
+			   struct meta_volumes *all);
+
 /* Fails if the stores know more of the volume than its record says. */
 int volume_check_record(struct cluster *cl, const struct nodes *nodes, const char *name);
 

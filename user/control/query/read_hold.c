@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
+#include "control/meta/snapshot.h"
 #include "control/query/book.h"
 #include "engine/core/rules.h"
 #include "sys/io/file.h"
@@ -115,6 +116,8 @@ static int hold_locks(struct cluster *cl, struct lock_holder *h)
 	if (err)
 		return cluster_fail(cl, system_error(err), "cannot start a thread: %s",
 				    xbd_strerror(err));
+	if (meta_is_snapshot(cl->meta)) /* the keeper takes the locks when etcd is back */
+		return 0;
 	if (lock_holder_await(h, why, sizeof(why)))
 		cluster_note(cl, "retention may delete the snapshot while it is read: %s", why);
 	return 0;

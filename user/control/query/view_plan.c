@@ -4,6 +4,7 @@
 #include "base/bits.h"
 #include "base/minmax.h"
 #include "control/query/ancestry.h"
+#include "control/query/look_up.h"
 #include "control/query/revision.h"
 
 #define SNAPSHOTS_MAX (VIEW_VOLUMES_MAX * XBD_SNAPSHOTS_MAX)
@@ -16,6 +17,7 @@ struct loader {
 	const struct meta_volume *v[VIEW_VOLUMES_MAX]; /* as in config.volume */
 	uint32_t *base_block;			       /* by snapshot, as in its record */
 	bool has_lost_record;
+	bool uses_cache;
 };
 
 static void *copy_of(const void *from, size_t bytes)
@@ -107,8 +109,11 @@ static int check_current(struct cluster *cl)
 
 static int find_volume(struct loader *l, const struct xbd_uuid *uuid, const struct meta_volume **v)
 {
-	int err = l->all.at ? 0 : cluster_list_volumes(l->cl, &l->all);
+	int err = 0;
 
+	if (!l->all.at)
+		err = l->uses_cache ? volume_list_for_reader(l->cl, uuid, &l->all)
+				    : cluster_list_volumes(l->cl, &l->all);
 	*v = ancestry_find(l->all.at, l->all.n, uuid);
 	if (err || *v)
 		return err;
@@ -293,17 +298,33 @@ static int add_named(struct loader *l, const char *name, bool with_older)
 	return err;
 }
 
+static int load_named(struct loader *l, const char *volume, const char *name, bool with_older)
+{
+	int err = begin(l);
+
+	if (err)
+		return err;
+	err = cluster_get_volume(l->cl, volume, &l->p->v)
+		      ?: revision_check_name(l->cl, NULL, &l->p->v);
+	err = err ?: add_volume(l, &l->p->v.uuid, &l->p->v) ?: add_named(l, name, with_older);
+	return err ?: add_bases(l);
+}
+
 int view_plan_load(struct cluster *cl, const char *volume, const char *name, bool with_older,
 		   struct view_plan **out)
 {
 	struct loader l = {.cl = cl};
-	int err = begin(&l);
 
-	if (err)
-		return end(&l, err, out);
-	err = cluster_get_volume(cl, volume, &l.p->v) ?: revision_check_name(cl, NULL, &l.p->v);
-	err = err ?: add_volume(&l, &l.p->v.uuid, &l.p->v) ?: add_named(&l, name, with_older);
-	return end(&l, err ?: add_bases(&l), out);
+	return end(&l, load_named(&l, volume, name, with_older), out);
+}
+
+int view_plan_look_up(struct cluster *cl, const char *volume, const char *name, bool with_older,
+		      struct view_plan **out)
+{
+	struct loader l = {.cl = cl, .uses_cache = true};
+	int err = volume_open_for_reader(cl, volume) ?: load_named(&l, volume, name, with_older);
+
+	return end(&l, err, out);
 }
 
 int view_plan_load_pair(struct cluster *cl, const struct xbd_book_base *base,

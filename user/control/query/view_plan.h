@@ -30,6 +30,9 @@ void view_plan_label(const char *text, char label[XBD_NAME_MAX + 1]);
 /* with_older: config.snapshot also has all older snapshots of the volume: see view_plan_find. */
 int view_plan_load(struct cluster *cl, const char *volume, const char *name, bool with_older,
 		   struct view_plan **out);
+/* The same for an export or a program: without etcd, cl->meta becomes this host's cached copy. */
+int view_plan_look_up(struct cluster *cl, const char *volume, const char *name, bool with_older,
+		      struct view_plan **out);
 /* The snapshot that a base names, hidden or not. -ENOLINK: a record of its chain is lost. */
 int view_plan_load_base(struct cluster *cl, const struct xbd_book_base *base,
 			struct view_plan **out);

@@ -37,6 +37,19 @@ refused() {
 	grep -q -e "$1" "$dir/said" || fail "${*:2}: $(cat "$dir/said")"
 }
 
+# Before make_cluster, to keep the metadata in an etcd at $url.
+start_etcd() {
+	local program peer=http://127.0.0.1:$((port + 11))
+	for program in etcd curl; do
+		command -v $program >/dev/null || { echo "no $program"; exit 77; }
+	done
+	url=http://127.0.0.1:$((port + 10))
+	meta=etcd:$url
+	spawn etcd etcd --data-dir "$dir/etcd" --listen-client-urls "$url" --advertise-client-urls "$url" \
+		--listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer"
+	await "etcd" curl -sf --noproxy '*' "$url/health"
+}
+
 make_cluster() {
 	local h i
 	mkdir -m 700 "$dir/keys"

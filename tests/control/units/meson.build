@@ -13,6 +13,8 @@ foreach t : [
     {'test': 'control/meta/test_etcd_lock', 'files': ['control/meta/etcd_lock', 'control/meta/etcd_txn'], 'with': meta,
         'link': '-Wl,--wrap=etcd_client_call',
         'needs': 'ETCD_LEASE_LOST ETCD_LOCK_TAKEN ETCD_COMPARES_LOCK ETCD_HAS_LEASE'},
+    {'test': 'control/query/test_cache', 'files': ['control/query/cache'], 'with': ops, 'link': '-Wl,--wrap=revisions_query',
+        'needs': 'CACHE_OUTLIVES_LOSS CACHE_KEEPS_OPEN CACHE_KEEPS_EXISTING'},
     {'test': 'control/query/test_copies', 'files': ['control/query/copies', 'control/query/holdings'], 'with': ops,
         'needs': 'FREE_NOT_OWNED FREE_MAJORITY FREE_QUIET SWEEP_NOT_JOINT'},
     {'test': 'engine/block/test_order', 'files': ['engine/block/order', 'engine/block/hold'],

@@ -371,7 +371,7 @@ int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why,
  * Clusters that are used on one host may have volumes of the same name. The copy is named after the
  * present settings, which the next start will read.
  */
-static void name_last_copy(const struct xbd_conf *conf, const char *volume, char path[PATH_MAX])
+void meta_last_copy_path(const struct xbd_conf *conf, const char *volume, char path[PATH_MAX])
 {
 	struct conf_etcd etcd = conf->etcd;
 	const char *meta = meta_update_location(conf->meta, &etcd);
@@ -386,7 +386,7 @@ static int save_copy(const struct meta *snapshot, const struct xbd_conf *conf, c
 {
 	char path[PATH_MAX], dir[CONF_PATH_MAX];
 
-	name_last_copy(conf, label, path);
+	meta_last_copy_path(conf, label, path);
 	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path), path);
 	(void)path_make_dir(dir); /* else the file says what is wrong */
 	return save_file(snapshot, path, true, why, why_size);
@@ -443,7 +443,7 @@ int meta_last_copy_load_own(struct meta **out, const struct xbd_conf *conf, cons
 
 	if (text_name(volume, "volume", NULL, 0))
 		return -EINVAL;
-	name_last_copy(conf, volume, path);
+	meta_last_copy_path(conf, volume, path);
 	return load_file(out, path, true, NULL, 0);
 }
 
@@ -453,12 +453,12 @@ int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const ch
 	char path[PATH_MAX], of_all[PATH_MAX];
 	struct meta *all;
 
-	name_last_copy(conf, ALL_LABEL, of_all);
+	meta_last_copy_path(conf, ALL_LABEL, of_all);
 	if (!volume)
 		return load_file(out, of_all, true, NULL, 0);
 	if (text_name(volume, "volume", NULL, 0))
 		return -EINVAL;
-	name_last_copy(conf, volume, path);
+	meta_last_copy_path(conf, volume, path);
 	if (read_mtime_ns(of_all) > read_mtime_ns(path) &&
 	    !load_file(&all, of_all, true, NULL, 0)) {
 		if (has_volume(all, volume) || !xbd_uuid_parse(volume, &(struct xbd_uuid){0})) {
@@ -466,6 +466,7 @@ int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const ch
 			return 0;
 		}
 		meta_close(all);
+		return -ENOENT;
 	}
 	return load_file(out, path, true, NULL, 0);
 }
@@ -474,6 +475,6 @@ void meta_last_copy_remove(const struct xbd_conf *conf, const char *volume)
 {
 	char path[PATH_MAX];
 
-	name_last_copy(conf, volume, path);
+	meta_last_copy_path(conf, volume, path);
 	(void)remove(path);
 }

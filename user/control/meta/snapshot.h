@@ -7,6 +7,7 @@
 #define XBD_META_SNAPSHOT_H
 
 #include <jansson.h>
+#include <limits.h>
 
 #include "control/meta/meta.h"
 
@@ -36,10 +37,11 @@ int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, cons
  * clients: the text of that record, or NULL. */
 int meta_last_copy_save_all(const struct meta *common, json_t *texts, const char *clients,
 			    const struct xbd_conf *conf, char *why, size_t why_size);
-/* volume: NULL = that copy. */
+/* volume: NULL = that copy. Fails if that copy is the newer one, and lacks the volume. */
 int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume);
 /* The same, but never from the copy of all volumes, which takes long to parse. */
 int meta_last_copy_load_own(struct meta **out, const struct xbd_conf *conf, const char *volume);
+void meta_last_copy_path(const struct xbd_conf *conf, const char *volume, char path[PATH_MAX]);
 void meta_last_copy_remove(const struct xbd_conf *conf, const char *volume);
 
 #endif

@@ -6,6 +6,7 @@ control_src += files(
     'bases.c',
     'book.c',
     'book_records.c',
+    'cache.c',
     'clients.c',
     'copies.c',
     'cuts.c',

@@ -12,6 +12,7 @@
 #include "control/meta/clients.h"
 #include "control/meta/follow.h"
 #include "control/meta/snapshot.h"
+#include "control/query/cache.h"
 #include "volume/plan.h"
 
 #define CHECK_MS   20000u /* finds a member of etcd that hangs */
@@ -151,10 +152,11 @@ static void read_cached_copy(struct catalog *c)
 
 static void save_copy(struct catalog *c)
 {
+	struct cluster cl = {.conf = &c->conf, .meta = c->meta, .stop_fd = c->call.stop_fd};
 	char *clients = c->clients ? meta_clients_encode(c->clients) : NULL;
+	int err = cache_update(&cl, &(struct cache_records){c->common, c->texts, clients});
 
-	(void)meta_last_copy_save_all(c->common, c->texts, clients, &c->conf, c->why,
-				      sizeof(c->why));
+	snprintf(c->why, sizeof(c->why), "%.*s", (int)sizeof(c->why) - 1, err ? cl.why : "");
 	free(clients);
 }
 
@@ -162,8 +164,14 @@ static int follow_metadata(struct catalog *c)
 {
 	int news = meta_await_news(c->meta, c->owed ? 0 : CHECK_MS, c->wake_fd), err;
 
-	if (news < 0 || !((news |= c->owed) & META_CHANGED))
-		return news < 0 ? news : 0;
+	if (news < 0)
+		return news;
+	if (!((news |= c->owed) & META_CHANGED)) {
+		/* Nodes may have returned, or a volume with a former name has closed. */
+		if (c->common && (*c->why || cache_has_leftovers(&c->conf, c->texts)))
+			save_copy(c);
+		return 0;
+	}
 	if (news & META_RENEWED)
 		json_object_clear(c->versions);
 	err = news & META_COMMON || !meta_is_remote(c->meta) ? catalog_read_clients(c, c->meta) : 0;

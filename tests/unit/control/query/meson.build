@@ -13,3 +13,5 @@ test('cluster-reconcile', executable('test_cluster_reconcile', 'test_reconcile.c
     dependencies: [ops, dep_cmocka]), suite: 'unit')
 test('cluster-host_reports', executable('test_cluster_host_reports', 'test_host_reports.c', include_directories: inc,
     dependencies: [ops, dep_cmocka]), suite: 'unit')
+test('cluster-cache', executable('test_cluster_cache', 'test_cache.c', include_directories: inc,
+    link_args: '-Wl,--wrap=revisions_query', dependencies: [ops, dep_cmocka]), suite: 'unit')

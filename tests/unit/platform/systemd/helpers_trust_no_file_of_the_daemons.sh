@@ -69,6 +69,20 @@ printf XBS1next | dd of=/run/disks/store conv=notrunc status=none
 rule_matches /run/disks/store || fail "the rule misses the store"
 ! rule_matches /run/disks/empty || fail "the rule gives away a disk without a store"
 
+# pauses UNIT COMMAND: of five restarts, each of which COMMAND follows.
+pauses() {
+	for _ in 1 2 3 4 5; do
+		prepare "$1" >/dev/null
+		cut -d ' ' -f 1 "/run/xbd-root/$1.pause"
+		sh -c "$2"
+	done | xargs
+	rm -f "/run/xbd-root/$1.pause"
+}
+when_ready=$(sed -n 's/%n/xbd-volumes.service/; s/^ExecStartPost=-+//p' "$1/xbd-volumes.service.in")
+[ "$(pauses xbd-volumes.service "($when_ready) >/dev/null")" = '0 0 0 0 0' ] || fail "crashes delay the export service"
+[ "$(pauses xbd-volumes.service true)" = '0 1 3 3 3' ] || fail "the backoff of the export service"
+[ "$(pauses xbd-manager.service true)" = '0 1 3 7 15' ] || fail "the backoff of other daemons"
+
 echo '7 xbd-export@v.service start running' >/run/systemd-says
 mkfifo /run/xbd/export-v.wait
 echo '3 100' >/run/xbd-root/xbd-export@v.service.pause

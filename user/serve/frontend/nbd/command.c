@@ -69,6 +69,14 @@ static uint32_t check_length(struct nbd_conn *c, const struct nbd_command *cmd, 
 	return 0;
 }
 
+static bool are_contexts_valid(const struct nbd_conn *c, uint32_t contexts)
+{
+	for (unsigned k = 0; k < c->ncontexts; k++)
+		if (contexts >> k & 1 && c->context[k].is_deleted)
+			return false;
+	return contexts;
+}
+
 /* 0 or the error to reply with. */
 static uint32_t check_command(struct nbd_conn *c, struct nbd_command *cmd, const struct header *h)
 {
@@ -95,7 +103,7 @@ static uint32_t check_command(struct nbd_conn *c, struct nbd_command *cmd, const
 		NBD_COUNT(c, e_read_only);
 		return NBD_EPERM;
 	}
-	if (h->type == NBD_CMD_BLOCK_STATUS && !h->contexts) {
+	if (h->type == NBD_CMD_BLOCK_STATUS && !are_contexts_valid(c, h->contexts)) {
 		NBD_COUNT(c, e_context);
 		return NBD_EINVAL;
 	}
@@ -149,7 +157,7 @@ static uint32_t find_contexts(const struct nbd_conn *c, const uint8_t *id, const
 	for (; id < end; id += 4) {
 		unsigned k = 0;
 
-		while (k < c->ncontexts && NBD_CONTEXT_ID + c->context[k] != nbd_get32(id))
+		while (k < c->ncontexts && NBD_CONTEXT_ID + c->context[k].number != nbd_get32(id))
 			k++;
 		if (k == c->ncontexts || found >> k & 1)
 			return 0;

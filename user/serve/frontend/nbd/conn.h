@@ -132,10 +132,18 @@ enum nbd_state {
 	NBD_DEAD
 };
 
+/* The two numbers differ once a parked connection has outlived an older snapshot. */
+struct nbd_context {
+	uint16_t number; /* the client's ID, less NBD_CONTEXT_ID */
+	uint16_t older;	 /* as in blk_extent_list; 0 = base:allocation */
+	bool is_deleted; /* its own snapshot is gone */
+};
+
 /* The BLOCK_STATUS in progress; there is one at a time. */
 struct nbd_block_status {
 	struct nbd_command *command; /* until its reply is sent; NULL = none */
-	uint32_t todo; /* bits: those of nbd_conn.context that are still to be reported */
+	uint32_t todo;	 /* bits: those of nbd_conn.context that are still to be reported */
+	uint16_t number; /* of the context in `list` */
 	struct blk_extent_list list;
 	struct blk_extent extents[NBD_EXTENTS_MAX];
 	uint8_t body[8 + 16 * NBD_EXTENTS_MAX]; /* of the reply */
@@ -153,7 +161,7 @@ struct nbd_conn {
 	/* Agreed in the handshake. */
 	bool fixed, no_zeroes, structured, extended;
 	uint8_t ncontexts;
-	uint16_t context[NBD_CONTEXTS_MAX]; /* as blk_extent_list.older; 0 = base:allocation */
+	struct nbd_context context[NBD_CONTEXTS_MAX];
 	uint32_t next_listed; /* the option at in_head is answered up to this context; 0 = it is new
 			       */
 	uint8_t tls;	      /* enum nbd_tls_rule */

@@ -49,8 +49,11 @@ void nbd_command_abandon(struct nbd_command *cmd)
 void nbd_command_query_status(struct nbd_conn *c)
 {
 	struct nbd_block_status *s = &c->status;
+	const struct nbd_context *next = &c->context[__builtin_ctz(s->todo)];
 
-	s->list.older = c->context[__builtin_ctz(s->todo)];
+	XBD_ASSERT(!next->is_deleted);
+	s->list.older = next->older;
+	s->number = next->number;
 	s->todo &= s->todo - 1;
 	s->command->issued = false;
 	blk_submit(c->channel, &s->command->req);

@@ -82,7 +82,7 @@ static void reply_contexts(struct nbd_conn *c, uint32_t opt, struct cursor queri
 		if (NBD_TEXT_BYTES - c->text_piece.body_len < 2 * NBD_REP_BYTES + sizeof(data))
 			return;
 		if (set)
-			c->context[c->ncontexts++] = (uint16_t)i;
+			c->context[c->ncontexts++] = (struct nbd_context){(uint16_t)i, (uint16_t)i};
 		nbd_put32(data, set ? NBD_CONTEXT_ID + i : 0);
 		nbd_option_reply(c, opt, NBD_REP_META_CONTEXT, data, 4 + (uint32_t)strlen(name));
 	}

@@ -40,31 +40,43 @@ bool nbd_server_pause(struct nbd_server *s, bool is_paused)
 	return is_quiet;
 }
 
-static const char *name_context(const struct nbd_conn *c, uint64_t older)
+/* NULL: there is no such context, nor any further one. A gap has the name "". */
+static const char *name_context(const struct nbd_conn *c, uint32_t older)
 {
-	return older ? blk_older_name(c->env->blk, (uint32_t)older) ?: "" : "base:allocation";
+	return older ? blk_older_name(c->env->blk, older) : "base:allocation";
 }
 
 static json_t *save_contexts(const struct nbd_conn *c)
 {
 	json_t *list = json_array();
 
-	for (unsigned i = 0; i < c->ncontexts; i++)
-		json_array_append_new(list, json_pack("{s:i, s:s}", "number", c->context[i], "name",
-						      name_context(c, c->context[i])));
+	for (const struct nbd_context *x = c->context; x < c->context + c->ncontexts; x++)
+		json_array_append_new(list,
+				      json_pack("{s:i, s:s}", "number", x->number, "name",
+						x->is_deleted ? "" : name_context(c, x->older)));
 	return list;
 }
 
-/* The client knows them by their numbers, which the deletion of a snapshot can change. */
+static struct nbd_context find_context(const struct nbd_conn *c, uint16_t number, const char *name)
+{
+	const char *other;
+
+	for (uint16_t i = 0; *name && i < UINT16_MAX && (other = name_context(c, i)); i++)
+		if (!strcmp(other, name))
+			return (struct nbd_context){.number = number, .older = i};
+	return (struct nbd_context){.number = number, .is_deleted = true};
+}
+
+/* The client keeps its numbers, but the deletion of a snapshot changes the indexes of others. */
 static bool restore_contexts(struct nbd_conn *c, const json_t *list)
 {
 	FOR_ITEMS (context, list) {
-		uint64_t older = parcel_number(context, "number");
+		uint64_t number = parcel_number(context, "number");
 
-		if (c->ncontexts == NBD_CONTEXTS_MAX || older > UINT16_MAX ||
-		    strcmp(name_context(c, older), get_text(context, "name")))
+		if (c->ncontexts == NBD_CONTEXTS_MAX || number > UINT16_MAX)
 			return false;
-		c->context[c->ncontexts++] = (uint16_t)older;
+		c->context[c->ncontexts++] =
+			find_context(c, (uint16_t)number, get_text(context, "name"));
 	}
 	return true;
 }

@@ -182,7 +182,7 @@ static void reply_extents(struct nbd_conn *c, struct nbd_command *cmd)
 	unsigned type = c->extended ? NBD_CHUNK_STATUS_EXT : NBD_CHUNK_BLOCK_STATUS;
 	struct nbd_block_status *s = &c->status;
 	struct nbd_piece *reply = &cmd->reply;
-	uint8_t *p = nbd_put32(s->body, NBD_CONTEXT_ID + s->list.older);
+	uint8_t *p = nbd_put32(s->body, NBD_CONTEXT_ID + s->number);
 
 	if (c->extended)
 		p = nbd_put32(p, s->list.count);

@@ -6,7 +6,7 @@ nbd_served = static_library('nbd_served', 'served.c', link_with: block_memory,
 nbd_memserver = executable('nbd_memserver', 'nbd_memserver.c', link_with: block_memory,
     dependencies: nbd)
 foreach name : ['handshake', 'commands', 'extended', 'refusals', 'pressure', 'server', 'leaving',
-    'starttls', 'listener', 'client', 'bitmaps', 'writers', 'strangers', 'sharing']
+    'starttls', 'listener', 'client', 'bitmaps', 'writers', 'strangers', 'sharing', 'adoption']
     test('nbd-' + name,
         executable('test_nbd_' + name, 'test_' + name + '.c', link_with: [nbd_peer, nbd_served],
             dependencies: [nbd, dep_cmocka]),

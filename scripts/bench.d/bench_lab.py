@@ -87,7 +87,8 @@ class Lab(Target):
         Lab.running.append(self)
         if transport == "tc":
             transport, export_set = "udp", 'transport = "xdp"; ' + export_set
-        up = ["up", "--nodes", str(nodes), "--size", f"{size_mb}M", "--mtu", str(mtu),
+        serve = ["--serve", "export"] * ("--serve" in self.run("--help"))  # labs of older commits have no service
+        up = ["up", *serve, "--nodes", str(nodes), "--size", f"{size_mb}M", "--mtu", str(mtu),
               "--transport", transport, "--export-set", export_set, "--level", level, *options]
         if disks > 1:  # labs of other commits may not know it
             up += ["--disks", str(disks)]

@@ -42,8 +42,9 @@ etcd_start_all() {
 	done
 }
 
+# etcd_settings [SUFFIX]: of the cache directory
 etcd_settings() {
-	printf 'etcd = { copy_dir = "%s/copies"; };' "$state"
+	printf 'etcd = { copy_dir = "%s/copies%s"; };' "$state" "${1:-}"
 }
 
 cmd_to_etcd() {

@@ -66,6 +66,8 @@ on_host() {
 		for d in $(daemons_of "$2"); do
 			proc_wait_gone "$d" 30
 		done
+		# shellcheck disable=SC2046
+		! proc_has_children "$2" || proc_wait_killed $(pgrep --session "$pid")
 		;;
 	start)
 		[ "$2" != manager ] || printf 'manager=1\n' >>"$state/lab.conf"

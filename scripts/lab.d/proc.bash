@@ -21,9 +21,29 @@ proc_lives() {
 		[ "$started" = "$recorded" ]
 }
 
+# An export service has several processes. They are in the session that proc_spawn has created.
+proc_has_children() {
+	[[ $serve = service && $1 = export* ]]
+}
+
 proc_signal() {
 	proc_lives "$1" || die "$1 is not running"
-	kill -s "$2" "$pid"
+	if proc_has_children "$1"; then
+		pkill --signal "$2" --session "$pid"
+	else
+		kill -s "$2" "$pid"
+	fi
+}
+
+# proc_wait_killed PID...
+proc_wait_killed() {
+	local killed started end=$((SECONDS + 30))
+	for killed; do
+		while proc_stat "$killed"; do
+			[ $SECONDS -le $end ] || die "process $killed is still running"
+			sleep 0.02
+		done
+	done
 }
 
 # proc_wait_gone HOST SECONDS
@@ -40,13 +60,13 @@ proc_stop() {
 	local host
 	for host; do
 		proc_lives "$host" || continue
-		kill -s CONT "$pid" 2>/dev/null || true
+		(proc_signal "$host" CONT) 2>/dev/null || true
 		kill -s TERM "$pid" 2>/dev/null || true
 	done
 	for host; do
 		! proc_wait_gone "$host" 5 || continue
 		say "$host did not exit: killed"
-		kill -s KILL "$pid" 2>/dev/null || true
+		(proc_signal "$host" KILL) 2>/dev/null || true
 		proc_wait_gone "$host" 30 || say "$host (process $pid) is still running"
 	done
 }

@@ -43,7 +43,9 @@ skip() {
 	exit 77
 }
 
+# The tests are of single exports, unless they pass `--serve service`.
 lab() {
+	[ "$1" != up ] || set -- up --serve export "${@:2}"
 	"$tree/scripts/lab" --name "$lab_name" "$@"
 }
 

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# shellcheck shell=bash
+# The export service of an exporting host. Its process in pid/HOST is unit.py, the parent of the supervisor.
+
+# Decided for each start, so that a lab of an older release moves to the service with its upgrade.
+uses_service() {
+	[[ $serve = service && $("$xbd" service --help 2>&1) = *'service run'* ]]
+}
+
+# The hosts of a lab share one machine, but each service needs its own host name and cache.
+write_service_config() {
+	local config text
+	add_packaged_settings
+	text=$(<"$config")
+	text=${text/"$(etcd_settings)"/}
+	printf '%s\n' "${text/export = \{/"export = { host = \"$1\";"}" "$(etcd_settings "${1#export}")" >"$state/$1.conf"
+}
+
+start_service() {
+	[ $# = 1 ] || usage_error "the export service takes no options; they need \`up --serve export\`"
+	write_service_config "$1"
+	link_sockets "$1"
+	proc_start "$1" python3 -B "$tree/scripts/lab.d/unit.py" "$xbd" --config "$state/$1.conf" \
+		--run-dir "$(run_dir_of "$1")" --key-file "$(key_of "$1")" service run
+}
+
+count_service_starts() {
+	grep -c '^ready [0-9]' "$state/log/$1"
+}
+
+cmd_service() {
+	local supervisor workers starts end=$((SECONDS + 100)) # a stop may take 80 s
+	[[ $# = 2 && $1 = export* && $2 =~ ^(restart|kill-supervisor|kill-workers)$ ]] ||
+		usage_error "service needs an exporting host, and restart, kill-supervisor or kill-workers"
+	check_host "$1"
+	lock
+	{ uses_service && proc_lives "$1" && supervisor=$(pgrep --parent "$pid"); } || die "no export service runs on $1"
+	starts=$(count_service_starts "$1")
+	case $2 in
+	restart) kill -s HUP "$pid" ;;
+	kill-supervisor) kill -s KILL "$supervisor" ;;
+	kill-workers)
+		mapfile -t workers < <(pgrep --parent "$supervisor")
+		[ ${#workers[@]} -gt 0 ] || die "the export service on $1 has no worker"
+		kill -s KILL "${workers[@]}"
+		proc_wait_killed "${workers[@]}"
+		return
+		;;
+	esac
+	until [ "$(count_service_starts "$1")" -gt "$starts" ]; do
+		[ $SECONDS -le $end ] || proc_failed "$1" "the export service has not restarted"
+		sleep 0.03
+	done
+}

@@ -6,9 +6,9 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
 
   --row LIST        patterns such as 'down/*,*/vhost/*', which select from the standard rows (default: all). A full
                     name, LAYOUT/FRONT-END/WORKLOAD, may be any combination of these:
-                      many      16 volumes in one worker; three servers, loop devices without a write cache
+                      many      16 volumes; three servers, loop devices without a write cache
                       1g        ... on links of 1 Gbit/s, whatever --links is
-                      neighbor  two volumes in one worker; the other has random 4 KiB writes at depth 256. Only nbd
+                      neighbor  two volumes; the other has random 4 KiB writes at depth 256. Only nbd
                       one       one volume
                       cache     ... with a write cache
                       down      ... with the daemon of node 3 killed
@@ -22,7 +22,7 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
   --rounds N        runs of each row (default: 3)
   --seconds S       duration of each run (default: 2, with --offloads 0.1)
   --against COMMIT  also measure that commit, or an optimized build directory, in paired rounds (may be repeated).
-                    If its `xbd export` serves only one volume, each volume has its own
+                    Without an export service it runs `xbd export`: as a worker if it can, else one for each volume
   --peer ceph       also measure Ceph RBD, in the NBD rows except pair and light. It has three OSDs on the same hosts,
                     links and disks, and fio uses librbd. Needs the packages ceph-mon, ceph-osd and ceph-common
   --vitastor DIR    also measure Vitastor in those rows, except cache and down, in the same way. Its programs and its
@@ -34,12 +34,13 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
   --prefer-xdp      nodes use XDP, as on a physical NIC
   --json            print JSON instead of a table
 
-`xbd export` runs on the host of node 1. fio is the NBD client; a built-in client serves vhost-user, the light load and
+The export service runs on the host of node 1. It starts with one worker, and may add others under load. An idle
+connection keeps each volume open. fio is the NBD client; a built-in client serves vhost-user, the light load and
 --offloads. The rows of 16 volumes have the same load on one raw device as their limit, without replicas or links. The
 row `neighbor` is also measured with an export per volume; its costs include those of the other volume's writes.
 
 Figures are medians of the rounds, with the spread of rate and p99. Per request, a row has:
-the CPU time of the machine, including the client and its start; the sleeps of all threads of the exports, and of one
+the CPU time of the machine, including the client and its start; the sleeps of all threads of the service, and of one
 node; packets and bytes that the switch delivers, so without loopback traffic; the writes and flushes of one disk.
 Ratios are those of this tree to the other system, round by round.
 

@@ -104,9 +104,12 @@ class Servers(abc.ABC):
         return {"packets": sum(p["packets"] for p in ports), "link_bytes": sum(p["bytes"] for p in ports),
                 "disk_writes": writes - flushes, "flushes": flushes}  # the kernel counts an empty write for a flush
 
+    def list_exports(self) -> list[int]:
+        return self.exports
+
     def count(self, load: Callable[[], Row]) -> Row:
         """The figures of a load, and its costs per request."""
-        groups = {"export_sleeps": (self.exports, 1), "node_sleeps": (list(self.nodes.values()), len(self.nodes))}
+        groups = {"export_sleeps": (self.list_exports(), 1), "node_sleeps": (list(self.nodes.values()), len(self.nodes))}
         before = self.counters()
         slept, busy = {key: read_sleeps(pids) for key, (pids, _) in groups.items()}, machine_busy_us()
         row = load()
@@ -139,8 +142,8 @@ def start_lab(label: str, layout: Layout, mtu: int, options: list[str], build: s
               size_mb: int = AREA_MB, is_sparse: bool = False) -> Lab:
     return Lab(f"host{len(Lab.running)}", label, "auto", mtu, 2 if layout.is_pair else 3, export_set=settings,
                size_mb=size_mb, programs=build, is_sparse=is_sparse,
-               options=["--beside", "--vhost-user", "--write-cache", layout.write_cache,
-                        *["--witness"] * layout.is_pair, *options])
+               options=["--serve", "export" if layout.is_apart else "service", "--beside", "--vhost-user",
+                        "--write-cache", layout.write_cache, *["--witness"] * layout.is_pair, *options])
 
 
 class Peer(Servers):
@@ -178,14 +181,17 @@ class RawDevice(Servers):
 
 
 class Xbd(Servers):
-    """Filled volumes in one worker, or each with its own `xbd export`."""
+    """Filled volumes in the export service. Without one, they are in a worker, or each has its own `xbd export`."""
 
     def __init__(self, lab: Lab, layout: Layout) -> None:
         super().__init__(lab, layout)
+        self.has_service = os.path.exists(f"{self.state}/run/service-volumes.sock")
         self.sockets = {"vol0": {"nbd": f"{self.state}/nbd.sock", "vhost": f"{self.state}/export.vhost"}}
         self.exports = [lab.pids["export"]]
         if layout.volumes > 1:
             self.split_volume()
+        # The service would close the volumes between two runs, and a run would count their opening.
+        self.idle_clients = [NbdClient(self.sockets[v]["nbd"], 0, Load("read", 4, 1)) for v in self.volumes if self.has_service]
         self.fill()
         if layout.has_dead_node:
             lab.run("kill", "3")
@@ -195,20 +201,33 @@ class Xbd(Servers):
     def split_volume(self) -> None:
         config = next(c for c in (f"{self.state}/packaged.conf", f"{self.state}/xbd.conf") if os.path.exists(c))
         xbd = [os.path.join(self.lab.build(), "user/cmd/xbd"), "--config", config]
-        os.kill(self.lab.pids["export"], signal.SIGTERM)
-        self.wait_for("the end of the export", lambda: re.search(": stopped$", self.log("export"), re.MULTILINE))
+        if not self.has_service:
+            os.kill(self.lab.pids["export"], signal.SIGTERM)
+            self.wait_for("the end of the export", lambda: re.search(": stopped$", self.log("export"), re.MULTILINE))
         run(*self.on("1"), *xbd, "volume", "delete", "vol0")  # it has reserved the space
         self.volumes = [f"guest{n}" for n in range(self.layout.volumes)]
         for volume in self.volumes:
-            self.sockets[volume] = {kind: f"{self.state}/{volume}.{kind}" for kind in ("nbd", "vhost")}
+            self.sockets[volume] = {kind: f"{self.state}/run/{volume}.{kind}" for kind in ("nbd", "vhost")}
             run(*self.on("1"), *xbd, "volume", "create", volume, "--size", f"{self.volume_mb}M", "--replicas", "3")
+        if self.has_service:
+            self.wait_for("the offers", lambda: all(os.path.exists(self.sockets[v]["vhost"]) for v in self.volumes))
+        else:
+            self.start_exports(xbd)
+
+    def start_exports(self, xbd: list[str]) -> None:
         if self.layout.is_apart or not has_workers(self.lab.build()):
             exports = {v: [v, "--unix", self.sockets[v]["nbd"], "--vhost-user", self.sockets[v]["vhost"]] for v in self.volumes}
         else:
-            exports = {"worker": [*self.volumes, "--unix", f"{self.state}/", "--vhost-user", f"{self.state}/"]}
+            exports = {"worker": [*self.volumes, "--unix", f"{self.state}/run/", "--vhost-user", f"{self.state}/run/"]}
         self.exports = [self.spawn("1", name, *xbd, "export", *words) for name, words in exports.items()]
         self.wait_for("the exports", lambda: len(self.volumes) == sum(
             len(re.findall("^ready", self.log(name), re.MULTILINE)) for name in exports))
+
+    def list_exports(self) -> list[int]:
+        """The service adds workers under load. They are in the session of its stand-in for systemd."""
+        if not self.has_service:
+            return self.exports
+        return [int(pid) for pid in run("pgrep", "--session", str(self.lab.pids["export"])).split()]
 
     def status(self) -> dict[str, Any]:
         status: dict[str, Any] = json.loads(self.lab.run("xbd", "export", "status", self.volumes[0], "--json"))

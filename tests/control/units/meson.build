@@ -47,6 +47,8 @@ foreach t : [
     {'test': 'serve/frontend/nbd/test_writers', 'files': ['engine/block/order', 'serve/frontend/nbd/writer'],
         'with': [nbd, declare_dependency(link_with: nbd_served)],
         'needs': 'LATE_WRITE RECONNECTED_WRITER REFUSED_WRITER INTERRUPTED_WRITER'},
+    {'test': 'serve/frontend/nbd/test_adoption', 'files': ['serve/frontend/nbd/option'],
+        'with': [nbd, declare_dependency(link_with: nbd_served)], 'needs': 'DEFAULT_NAME_IS_VOLUME'},
     {'test': 'serve/frontend/nbd/test_strangers', 'files': ['engine/block/device', 'serve/frontend/nbd/listener'],
         'with': [nbd, declare_dependency(link_with: nbd_served)],
         'needs': 'HANDSHAKE_YIELDS CLIENT_STAYS ROOM_FOR_UNIX LATE_CLIENT_FENCED'},

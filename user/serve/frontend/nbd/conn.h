@@ -58,8 +58,9 @@ struct nbd_env {
 	struct blk_stats *stats;
 	struct nbd_counters *count;
 	void *owner;
-	bool is_paused;	  /* no further command begins */
-	unsigned clients; /* connections whose channel is open and no longer pending */
+	bool requires_name; /* the default name means another export */
+	bool is_paused;	    /* no further command begins */
+	unsigned clients;   /* connections whose channel is open and no longer pending */
 	/* The connection has something to send, or nbd_conn_run can get on. May come at any time.
 	 */
 	void (*wake)(struct nbd_env *env, struct nbd_conn *c);

@@ -93,8 +93,9 @@ void nbd_option_reply_unknown(struct nbd_conn *c, uint32_t opt);
 void nbd_finish_handshake(struct nbd_conn *c);
 /* Room for `len` bytes at the end of the text that is to be sent. */
 uint8_t *nbd_text_append(struct nbd_conn *c, uint32_t len);
-/* Does a client that asks for this name mean our export? The empty name does. */
+/* Does a client that asks for this name mean our export? For "", see env->requires_name. */
 bool nbd_is_export_name(const struct nbd_conn *c, const uint8_t *name, uint32_t len);
+void nbd_option_refuse_name(struct nbd_conn *c, uint32_t opt);
 
 /* handshake.c */
 void nbd_greet(struct nbd_conn *c);

@@ -111,8 +111,7 @@ void nbd_option_meta_context(struct nbd_conn *c, uint32_t opt, const uint8_t *da
 		return;
 	}
 	if (!nbd_is_export_name(c, name, name_len)) {
-		NBD_COUNT(c, e_export_name);
-		nbd_option_reply(c, opt, NBD_REP_ERR_UNKNOWN, NULL, 0);
+		nbd_option_refuse_name(c, opt);
 		return;
 	}
 	reply_contexts(c, opt, in);

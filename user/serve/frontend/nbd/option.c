@@ -4,6 +4,7 @@
  * (wire.h) and its function here; handshake.c then calls it. Those about metadata contexts are in
  * meta_context.c.
  */
+#include "base/guard.h"
 #include "serve/frontend/nbd/conn_private.h"
 
 uint8_t *nbd_text_append(struct nbd_conn *c, uint32_t len)
@@ -50,7 +51,19 @@ void nbd_option_reply_unknown(struct nbd_conn *c, uint32_t opt)
 
 bool nbd_is_export_name(const struct nbd_conn *c, const uint8_t *name, uint32_t len)
 {
-	return len == 0 || (len == strlen(c->env->name) && !memcmp(name, c->env->name, len));
+	if (!len)
+		return !GUARD(DEFAULT_NAME_IS_VOLUME, c->env->requires_name);
+	return len == strlen(c->env->name) && !memcmp(name, c->env->name, len);
+}
+
+void nbd_option_refuse_name(struct nbd_conn *c, uint32_t opt)
+{
+	const char *text = "no such export";
+
+	if (c->env->requires_name)
+		text = "this connection has named a snapshot: connect again for another export";
+	NBD_COUNT(c, e_export_name);
+	nbd_option_reply(c, opt, NBD_REP_ERR_UNKNOWN, text, (uint32_t)strlen(text));
 }
 
 void nbd_finish_handshake(struct nbd_conn *c)
@@ -176,10 +189,7 @@ void nbd_option_info(struct nbd_conn *c, uint32_t opt, const uint8_t *data, uint
 		return;
 	}
 	if (!nbd_is_export_name(c, data + 4, name_len)) {
-		static const char text[] = "no such export";
-
-		NBD_COUNT(c, e_export_name);
-		nbd_option_reply(c, opt, NBD_REP_ERR_UNKNOWN, text, sizeof(text) - 1);
+		nbd_option_refuse_name(c, opt);
 		return;
 	}
 	for (uint32_t i = 0; i < n; i++) {

@@ -166,6 +166,8 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 		return err;
 	}
 	set_environment(s, &cfg->export);
+	/* A snapshot's clients come from the socket of its volume. */
+	s->env.requires_name = cfg->only_adopts && strchr(cfg->export.name, '@');
 	if (!cfg->accepts_later)
 		nbd_server_accept(s);
 	*out = s;

@@ -65,7 +65,7 @@ struct nbd_credentials;
 struct unix_access;
 
 struct nbd_export {
-	const char *name;	 /* 1..255 bytes; the empty name means this export too */
+	const char *name;	 /* 1..255 bytes; "" means it too: see requires_name */
 	const char *description; /* up to 255 bytes; may be NULL */
 };
 

@@ -121,10 +121,33 @@ static void a_bitmap_keeps_its_id_when_older_snapshots_are_deleted(void **state)
 	close(fd);
 }
 
+static void the_default_name_never_opens_a_snapshot_of_the_service(void **state)
+{
+	struct fixture *f = *state;
+	int fd;
+
+	open_snapshot(f, (const char *[]){"s", NULL});
+	fd = greet(f);
+	assert_int_equal(negotiate(f, fd, NBD_OPT_INFO, "vol@s", "\0", 2), NBD_REP_ACK);
+	assert_int_equal(negotiate(f, fd, NBD_OPT_GO, "", "\0", 2), NBD_REP_ERR_UNKNOWN);
+	assert_int_equal(negotiate(f, fd, NBD_OPT_SET_META_CONTEXT, "", "\0\0\0", 4),
+			 NBD_REP_ERR_UNKNOWN);
+	say(fd, "IHAVEOPT\0\0\0\1\0\0\0\0", NBD_OPT_BYTES);
+	hear_end(f, fd);
+
+	close_server(f);
+	f->cfg.only_adopts = false; /* as on a socket of its own */
+	assert_int_equal(open_server(f), 0);
+	fd = greet(f);
+	assert_int_equal(negotiate(f, fd, NBD_OPT_GO, "", "\0", 2), NBD_REP_ACK);
+	close(fd);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(a_bitmap_keeps_its_id_when_older_snapshots_are_deleted),
+		TEST(the_default_name_never_opens_a_snapshot_of_the_service),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 project('xbd', 'c',
-    version: '0.1.5',
+    version: '0.1.6',
     license: ['BSD-2-Clause', 'GPL-2.0-only'],
     meson_version: '>=1.0.0',
     default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])

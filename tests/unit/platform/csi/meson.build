@@ -16,7 +16,7 @@ csi_python = custom_target('csi_python', input: csi_proto, output: 'csi_pb2.py',
 test('csi-controller', find_program('controller_follows_the_specification'), args: [xbd, xbdd, xbd_csi, csi_python],
     suite: slow_unit, timeout: 180)
 # The releases are built only in the plain build directory.
-foreach release : sanitized ? [] : ['07cf2a32', '4f86350b', 'f5114b38']
+foreach release : sanitized ? [] : ['07cf2a32', '4f86350b', 'f5114b38', 'da805d84']
     foreach mode : ['driver', 'upgrade']
         suites = [release, mode] == ['07cf2a32', 'driver'] ? ['default'] : ['full']
         test('-'.join(['csi', release, mode]), find_program('controller_follows_the_specification'),

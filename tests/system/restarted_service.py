@@ -2,44 +2,20 @@
 """Clients that never reconnect, during restarts of the export service: ROUNDS RUN-DIR OTHER-RUN-DIR RESTART-COMMAND...
 
 The volumes drive, running and paused have migration_guest.s. It also uses libnbd, fenced, idle and idle@s."""
-import json
 import subprocess
 import sys
 import tempfile
 import time
 
 from nbd_client import READ, WRITE, Client, connect_as_new_process
-from qemu_machine import Qemu, vhost_options
+from qemu_machine import vhost_options
+from service_load import Guest, expect, start_fio, stop_fio
 
 rounds, here, there, restart = int(sys.argv[1]), sys.argv[2], sys.argv[3], sys.argv[4:]
 
 
-class Guest(Qemu):
-    def __init__(self, *options):
-        super().__init__(*options)
-        self.await_writes()
-        self.last, self.moved, self.pause = 0, time.monotonic(), 0.0
-
-    def count(self):
-        words = self.call("human-monitor-command", {"command-line": "xp /2wu 0x7000"}).split()
-        if int(words[2]):
-            sys.exit(f"FAIL: a guest has met an error or a lost write after {words[1]} writes")
-        return int(words[1])
-
-    def sample(self, is_first):
-        count, now = self.count(), time.monotonic()
-        if count != self.last or is_first:
-            self.pause = max(self.pause, 0 if is_first else now - self.moved)
-            self.last, self.moved = count, now
-
-
 def connect(directory, name):
     return Client(f"{directory}/{name.split('@')[0]}.nbd", name.encode(), connect=connect_as_new_process)
-
-
-def expect(holds, what):
-    if not holds:
-        sys.exit(f"FAIL: {what}")
 
 
 def write(client, byte):
@@ -69,28 +45,6 @@ def restart_beside(guests):
     expect(not process.returncode, "the restart has failed")
 
 
-def start_fio(directory):
-    return subprocess.Popen(
-        ["setpriv", "--pdeathsig", "KILL", "fio", "--name=verify", "--ioengine=nbd", "--thread",
-         f"--uri=nbd+unix:///libnbd?socket={here}/libnbd.nbd", "--rw=randwrite", "--bsrange=4k-128k", "--iodepth=16",
-         "--verify=crc32c", "--verify_fatal=1", "--verify_backlog=64", "--verify_state_save=0", "--size=8M",
-         "--time_based", "--runtime=1h", "--thinktime=10ms", "--thinktime_blocks=16", "--thinktime_blocks_type=issue",
-         "--output-format=json", f"--output={directory}/report", f"--aux-path={directory}",
-         f"--trigger-file={directory}/stop"])
-
-
-def stop_fio(fio, directory):
-    expect(fio.poll() is None, "fio has ended early")
-    with open(f"{directory}/stop", "w", encoding="ascii"):
-        pass
-    expect(not fio.wait(), "fio has met an error or wrong data")
-    with open(f"{directory}/report", encoding="ascii") as f:
-        text = f.read()
-    job = json.JSONDecoder().raw_decode(text[text.index("{"):])[0]["jobs"][0]
-    expect(job["write"]["total_ios"] and job["read"]["total_ios"], "fio has verified nothing")
-    return max(job[kind]["lat_ns"]["max"] for kind in ("read", "write")) / 1e9
-
-
 def check_old_writers():
     """One is fenced before a restart, and one only loses its volume, to a reader."""
     old = connect(here, "fenced")
@@ -110,7 +64,7 @@ def check_old_writers():
 
 
 def main(directory):
-    fio = start_fio(directory)
+    fio = start_fio(here, directory)
     idle, snapshot = connect(here, "idle"), connect(here, "idle@s")
     expect(not write(idle, 1), "the idle client cannot write")
     paused = Guest(*vhost_options(f"{here}/paused.vhost", 16, reconnects=False))

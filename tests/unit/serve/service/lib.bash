@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 # Three nodes, and the export services of the hosts h1, h2..., on loopback.
 tests=$(dirname "${BASH_SOURCE[0]}")/../../..
-# shellcheck source=../export/lib.bash
+# shellcheck source=tests/unit/serve/export/lib.bash
 . "$tests/unit/serve/export/lib.bash"
 meta=$dir/meta
 export PYTHONPATH=$tests/system

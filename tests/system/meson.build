@@ -292,6 +292,8 @@ system_tests = [
     ['full', 300, ['releases'], 'what_was_released_keeps_working', 'what_was_released_keeps_working', ['59fb146']],
     ['full', 300, ['releases'], 'what_74a02f9_released_keeps_working', 'what_was_released_keeps_working', ['74a02f9']],
     ['default', 300, ['releases'], 'f5114b38_keeps_clients', 'releases_keep_clients', ['f5114b38']],
+    ['default', 300, ['releases'], 'clients_classes_and_backups_of_da805d84_keep_working',
+        'released_clients_classes_and_backups_keep_working', ['da805d84']],
     ['default', 300, ['releases'], 'a_service_of_da805d84_is_upgraded', 'a_released_service_is_upgraded', ['da805d84']],
     ['full', 300, [], 'a_restart_of_the_service_keeps_old_writers_fenced',
         'a_released_service_is_upgraded', [meson.project_build_root()]],

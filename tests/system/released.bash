@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
 # The programs of released commits. A test sources lib.bash first, then this.
+# shellcheck source=tests/system/released_keys.bash
+. "$(dirname "${BASH_SOURCE[0]}")/released_keys.bash"
 
 # use_release COMMIT: sets $released to its build directory; its source is in $released.source.
 use_release() {
@@ -32,21 +34,6 @@ release_has() {
 	git -C "$tree" merge-base --is-ancestor "$1" "${released##*/}" 2>/dev/null && return 0
 	[ $? = 1 ] || skip "release $1 is not in the git history here"
 	return 1
-}
-
-# still_there WHAT OLD NEW: every line of the file OLD, which is not empty, is in NEW.
-still_there() {
-	local gone
-	[ -s "$2" ] || fail "found no $1 in the release"
-	gone=$(comm -23 <(sort -u "$2") <(sort -u "$3"))
-	[ -z "$gone" ] || fail "released $1 that are gone: $(tr '\n' ' ' <<<"$gone")"
-	note "$(sort -u "$2" | wc -l) $1 are still there"
-}
-
-# The path and type of each value in a JSON text, with all array indexes as 0.
-json_keys() {
-	jq -r '[paths as $p | ($p | map(if type == "number" then "0" else . end) | join(".")) +
-		":" + (getpath($p) | type)] | unique[]'
 }
 
 # Start one etcd member on the exporting host, at $etcd. Afterwards $! is its process.

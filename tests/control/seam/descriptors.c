@@ -253,9 +253,14 @@ REPLACE(int, poll, struct pollfd *fds, nfds_t n, int timeout_ms)
 
 REPLACE(int, socket, int family, int type, int protocol)
 {
-	bool is_stream = family == AF_UNIX || (type & 0xf) == SOCK_STREAM;
+	bool is_datagram = (type & 0xf) == SOCK_DGRAM;
+	struct descriptor *d;
 
-	return is_stream ? descriptor_new(self, FD_STREAM)->fd : datagram_open();
+	if (is_datagram && family != AF_UNIX)
+		return datagram_open();
+	d = descriptor_new(self, FD_STREAM);
+	d->is_probe = is_datagram;
+	return d->fd;
 }
 
 /* A TCP port is a file of its machine. */
@@ -289,6 +294,8 @@ static int join_backlog(struct descriptor *d, const struct file *f)
 
 	if (!f || !f->holder)
 		return fail_with(f ? ECONNREFUSED : ENOENT);
+	if (d->is_probe)
+		return fail_with(EPROTOTYPE);
 	for (last = f->holder; last->backlog; last = last->backlog)
 		if (++waiting > 16)
 			return fail_with(EAGAIN);

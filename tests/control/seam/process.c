@@ -127,7 +127,7 @@ void process_kill(struct process *p, int signo)
 void process_pause(struct process *p, uint64_t ns)
 {
 	p->paused_at = world.now;
-	p->paused_until = world.now + ns;
+	p->paused_until = max_u64(p->paused_until, world.now + ns);
 }
 
 void process_resume(struct process *p)

@@ -184,6 +184,7 @@ struct descriptor {
 	unsigned duplicates;
 	uint64_t events; /* counts what would wake a multishot poll */
 	bool is_shut;	 /* no more input comes */
+	bool is_probe;	 /* a Unix datagram socket, which can only find a listener */
 	pid_t peer_pid;
 	unsigned peer_machine;
 	struct packed *parcels; /* STREAM: in its queue */

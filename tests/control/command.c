@@ -84,6 +84,7 @@ struct command *command_start(unsigned host, const char *line)
 			      FEATURE_COUNT};
 	c->process->command = c;
 	c->process->on_exit = handle_exit;
+	c->process->is_root = !strncmp(line, "map ", 4); /* it gets only as far as its refusals */
 	return sim.commands = c;
 }
 

@@ -59,12 +59,15 @@ foreach t : [['O1_CHECK_LOCKED', 'snapshot-lost', 'snapshot,delete'],
         suite: ['sim', 'full'], timeout: 900)
 endforeach
 
+test('control plane simulator, service', by_length,
+    args: [control_sim, '--with', 'service', '--seeds', '400|10000', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('control plane simulator, mirror', by_length,
     args: [control_sim, '--with', 'mirror', '--seeds', '80|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
 
 foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
-        'older', 'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness']
+        'older', 'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
+        'service', 'service_names', 'service_writers']
     test('control plane scenarios, ' + name, by_length,
         args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')],
         suite: ['sim', 'quick'], timeout: 900)

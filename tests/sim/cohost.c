@@ -273,7 +273,7 @@ void cohost_start_on(struct host *h, const struct co_standby_config *standby)
 		nbdc_start(h);
 	lines_adopt_device(h);
 	if (standby)
-		handover_stand_by(&h->front->handover, h->co, host_now(h));
+		handover_stand_by(&h->front->handover, h->co, host_now(h), &h->front->terms);
 	else
 		co_open(h->co, host_now(h));
 	clients_start(h);
@@ -373,7 +373,7 @@ static bool replace_coordinator(struct host *h, bool releases)
 
 static void stand_by(struct host *h)
 {
-	handover_stand_by(&h->front->handover, h->co, host_now(h));
+	handover_stand_by(&h->front->handover, h->co, host_now(h), &h->front->terms);
 	host_touch(h);
 }
 
@@ -383,7 +383,7 @@ bool cohost_park(struct host *h)
 
 	if (!front_can_park(h))
 		return false;
-	handover_suspend(handover, h->co, h->sim->opt.shards);
+	(void)handover_suspend(handover, h->co);
 	if (replace_coordinator(h, handover->role != HANDOVER_STANDBY)) {
 		front_adopt(h);
 		stand_by(h);

@@ -203,6 +203,14 @@ static bool is_pinned(void *ctx)
 	return s->liveness || s->instances >= INSTANCES_MAX / 2 || has_device(ctx);
 }
 
+static void init_handover(struct host *h)
+{
+	const struct handover_hooks hooks = {
+		.is_pinned = is_pinned, .has_device = has_device, .ctx = h};
+
+	handover_init(&h->front->handover, &h->front->blk, &hooks, false);
+}
+
 void front_start(struct host *h, uint64_t size, const struct co_standby_config *standby)
 {
 	struct sim *s = h->sim;
@@ -226,10 +234,14 @@ void front_start(struct host *h, uint64_t size, const struct co_standby_config *
 	f->now_ns = host_now(h);
 	XBD_ASSERT(blk_init(&f->blk, &cfg) == 0);
 	blk_set_limits(&f->blk, &(struct rate_limits){.iops = s->play ? 0 : s->opt.max_iops});
-	f->handover = (struct handover){
-		.blk = &f->blk, .is_pinned = is_pinned, .has_device = has_device, .ctx = h};
-	if (standby)
-		f->handover.cfg = *standby;
+	f->blk.history.volume.b[0] = 1;
+	init_handover(h);
+	if (standby) {
+		f->terms = (struct handover_terms){.rank = standby->rank,
+						   .silence_ms = standby->silence_ms,
+						   .may_ask = standby->may_ask};
+		f->wishes.only_watches = standby->only_watches;
+	}
 	front_reconnect(h);
 }
 
@@ -248,17 +260,12 @@ void front_adopt(struct host *h)
 {
 	struct front *f = h->front;
 	struct handover old = f->handover;
-	bool is_known;
 
-	f->handover = (struct handover){.blk = &f->blk,
-					.is_pinned = is_pinned,
-					.has_device = has_device,
-					.ctx = h,
-					.cfg = old.cfg};
-	is_known = handover_continue(&f->handover, h->co, old.epochs, old.nepochs, old.inherited);
+	init_handover(h);
+	f->terms.may_ask = true;
 	for (struct sim_channel *c = f->channel; c < f->channel + FRONT_CHANNELS; c++)
 		if (c->ch.blk && c->ch.wrote)
-			blk_channel_adopt_writer(&c->ch, !is_known);
+			blk_channel_adopt_writer(&c->ch, c->ch.writer ?: old.own);
 	handover_free(&old);
 }
 
@@ -274,6 +281,8 @@ void front_stop(struct host *h)
 {
 	if (!h->front)
 		return;
+	for (unsigned i = 0; i < FRONT_CHANNELS; i++)
+		free(h->front->channel[i].ch.writer);
 	handover_free(&h->front->handover);
 	blk_free(&h->front->blk);
 }
@@ -331,9 +340,9 @@ enum handover_event front_run(struct host *h)
 	if (h->dies)
 		return HANDOVER_NOTHING;
 	do
-		event = handover_step(&f->handover, h->co, h->sim->opt.shards);
+		event = handover_step(&f->handover, h->co, &f->wishes);
 	while (event == HANDOVER_ABANDONED && !h->dies);
-	lines_follow_device(h);
+	lines_follow_device(h, event);
 	/* A host that was paused may finish opening an epoch that has ended: stores fence it. */
 	for (unsigned i = HOST_CO0; event == HANDOVER_ACQUIRED && i < HOSTS_MAX; i++)
 		if (i != h->id && h->sim->host[i].written_epoch <= h->co->shards[0].epoch)

@@ -38,6 +38,8 @@ struct front {
 	struct host *h;
 	struct blk blk;
 	struct handover handover;
+	struct handover_terms terms;
+	struct handover_wishes wishes;
 	uint64_t now_ns;
 	uint64_t unwell_at;	   /* when the status last showed a problem */
 	uint64_t foreign_write_at; /* the newest of another host when this one got the volume */

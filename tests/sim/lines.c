@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "lines.h"
 
+#include <stdlib.h>
+
 #include "frontend.h"
 
 _Static_assert(LINES_MAX == COS_MAX, "a line for each host with coordinators");
@@ -16,32 +18,37 @@ void lines_adopt_device(struct host *h)
 	struct sim *s = h->sim;
 	struct handover *handover = &h->front->handover;
 	unsigned self = h->id - HOST_CO0;
+	struct writer_record *r;
 
-	if (s->lines.at[self].is_mapped &&
-	    handover_inherit(handover, h->co, s->lines.at[self].served, s->opt.shards))
-		handover->device = HANDOVER_DEVICE_WAITS;
+	if (!s->lines.at[self].is_mapped)
+		return;
+	r = writer_new(&h->front->blk.history.volume, s->opt.shards);
+	memcpy(r->epoch, s->lines.at[self].served, s->opt.shards * sizeof(*r->epoch));
+	handover_set_device(handover, h->co, r);
+	free(r);
 }
 
-void lines_follow_device(struct host *h)
+void lines_follow_device(struct host *h, enum handover_event event)
 {
 	struct sim *s = h->sim;
 	struct lines *l = &s->lines;
 	struct handover *handover = &h->front->handover;
 	unsigned self = h->id - HOST_CO0;
+	enum writer_verdict verdict = WRITER_UNDECIDED;
 	struct co_shard_status st;
 
-	l->at[self].is_mapped &= handover->device != HANDOVER_DEVICE_STALE;
+	if (event == HANDOVER_ACQUIRED || event == HANDOVER_OVERWRITTEN)
+		verdict = handover->verdict.device;
+	l->at[self].is_mapped &= verdict != WRITER_OLD;
 	if (handover->role != HANDOVER_SERVING)
 		return;
 	for (unsigned i = 0; i < s->opt.shards && co_shard_status(h->co, i, &st); i++) {
-		if (handover->device == HANDOVER_DEVICE_RESUMES &&
-		    l->written_in[i] > l->at[self].served[i] &&
+		if (verdict == WRITER_CURRENT && l->written_in[i] > l->at[self].served[i] &&
 		    l->written_in[i] < l->at[self].first_epoch[i])
 			sim_fail(s, "an old device of host %u resumes after a write in epoch %u",
 				 h->id, l->written_in[i]);
 		l->at[self].served[i] = st.served_epoch;
 	}
-	handover->device = HANDOVER_DEVICE_NONE;
 	l->at[self].is_mapped |= !s->play && s->opt.standby && s->seed % 4 == 3;
 }
 

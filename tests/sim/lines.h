@@ -10,6 +10,7 @@
 
 #include "checker.h"
 #include "control/admin/line.h"
+#include "volume/handover.h"
 
 #define LINES_MAX 6u /* hosts with coordinators */
 
@@ -33,7 +34,7 @@ void lines_start(struct host *h);
 /* Before the first coordinator of a process opens the volume or stands by. */
 void lines_adopt_device(struct host *h);
 /* After each handover_step. */
-void lines_follow_device(struct host *h);
+void lines_follow_device(struct host *h, enum handover_event event);
 /* It owns the shard; `before` is the last epoch in which a store was synced. */
 void lines_owned(struct host *h, unsigned shard, uint32_t before);
 /* It serves one more shard. */

@@ -27,7 +27,7 @@ void play_device_is_stale(struct play *p)
 
 void play_want_unused(struct play *p)
 {
-	the_co(p)->front->handover.cfg.wants_unused = true;
+	the_co(p)->front->wishes.wants_unused = true;
 }
 
 void play_disconnect(struct play *p)
@@ -57,18 +57,18 @@ void play_add_client(struct play *p)
 
 void play_summon(struct play *p)
 {
-	the_co(p)->front->handover.summoned = true;
+	the_co(p)->front->wishes.summoned = true;
 	host_touch(the_co(p));
 }
 
 void play_begin_reload(struct play *p)
 {
-	the_co(p)->front->handover.cfg.only_watches = true;
+	the_co(p)->front->wishes.only_watches = true;
 }
 
 void play_end_reload(struct play *p)
 {
-	the_co(p)->front->handover.cfg.only_watches = false;
+	the_co(p)->front->wishes.only_watches = false;
 	host_touch(the_co(p));
 }
 

@@ -9,6 +9,7 @@
 #include "control/query/look_up.h"
 #include "control/query/lost.h"
 #include "control/query/take_over.h"
+#include "engine/health/relay.h"
 #include "serve/export/export.h"
 #include "sys/io/clock.h"
 #include "volume/plan.h"
@@ -195,7 +196,7 @@ static int run_without_clients(struct cluster *cl, const void *arg)
 		conf.export.fold = NET_ACKAGG_OFF;
 		conf.export.fan_out = false;
 		args.volume = volume_plan_config(p, &conf);
-		args.volume.maintenance = true;
+		args.volume.opener = OPEN_MAINTENANCE;
 		err = export_run(&args);
 	}
 	volume_plan_delete(p);
@@ -341,12 +342,41 @@ static bool is_scrubbed(struct owner *o, const struct meta_volume *v)
 	       claims_find(all, &(struct claim){.kind = CLAIM_SCRUB, .uuid = v->uuid});
 }
 
+static int check_notices(struct cluster *cl, const struct meta_volume *v)
+{
+	json_auto_t *locks = NULL;
+	const char *name;
+	json_t *notice;
+	int err = claims_load_between(cl, NOTICE_PREFIX, NOTICE_PREFIX "~", &locks);
+
+	json_object_foreach(locks, name, notice)
+	{
+		if (!err && !strcmp(get_text(notice, NOTICE_USED), UUID_TEXT(&v->uuid)))
+			err = cluster_fail(
+				cl, -EBUSY,
+				"volume %s is in use by clients on host %s: stop them first",
+				v->name, get_text(notice, "host"));
+	}
+	return err;
+}
+
+/* The stores know only the owner's clients. Those of another host may just have left. */
+static int check_no_other_clients(struct cluster *cl, const struct meta_volume *v)
+{
+	struct deadline d = {VACATE_MS};
+	int err;
+
+	while ((err = check_notices(cl, v)) == -EBUSY && !cluster_wait(cl, &d))
+		;
+	return err == -EBUSY ? check_notices(cl, v) : err;
+}
+
 int owner_evict_unused(struct owner *o, const struct meta_volume *v)
 {
 	uint32_t epoch = 0, owners = 0;
 	unsigned timeout_ms = VACATE_MS;
 	struct deadline d = {0};
-	int err = 0;
+	int err = GUARD(WAITING_CLIENTS_USE, check_no_other_clients(o->cl, v));
 
 	while (!err) {
 		AUTO(copies) c = {0};

@@ -39,7 +39,7 @@ static int open_base(void *ctx, const struct xbd_book_base *base)
 		volume_log_warn(vol, "cannot read the volume's base: %s", why);
 	else
 		list_append(&vol->member.lane->readers, &vol->member.reader_link);
-	vol->base_runs = !err && !vol->cfg->maintenance;
+	vol->base_runs = !err && vol->cfg->opener != OPEN_MAINTENANCE;
 	return err;
 }
 
@@ -48,7 +48,7 @@ static void close_base(void *ctx)
 	struct volume *vol = ctx;
 
 	volume_close_base(vol);
-	if (!ledger_live_base(vol->ledger) && !vol->cfg->maintenance)
+	if (!ledger_live_base(vol->ledger) && vol->cfg->opener != OPEN_MAINTENANCE)
 		volume_log_info(vol, "flattening has finished");
 }
 
@@ -72,9 +72,9 @@ void volume_use_bases(struct volume *vol)
 	static const struct ledger_base_effects effects = {open_base, close_base, submit_to_base,
 							   has_clients};
 
-	ledger_use_bases(vol->ledger,
-			 &(struct ledger_base_config){&effects, vol, vol->cfg->is_clone,
-						      vol->cfg->receives, vol->cfg->maintenance});
+	ledger_use_bases(vol->ledger, &(struct ledger_base_config){
+					      &effects, vol, vol->cfg->is_clone, vol->cfg->receives,
+					      vol->cfg->opener == OPEN_MAINTENANCE});
 }
 
 void volume_close_base(struct volume *vol)
@@ -126,8 +126,9 @@ void volume_add_base_status(struct volume *vol, json_t *status)
 	struct co_base_status st = co_base_status(vol->co);
 	bool has_failed = st.flatten && st.flatten != -ENOENT && st.flatten != -EINPROGRESS;
 	char buf[128];
-	const char *why =
-		vol->cfg->maintenance && !vol->base ? "" : explain_hold(vol, buf, sizeof(buf));
+	const char *why = vol->cfg->opener == OPEN_MAINTENANCE && !vol->base
+				  ? ""
+				  : explain_hold(vol, buf, sizeof(buf));
 
 	if (*why)
 		json_object_set_new(status, "base_error", json_string(why));

@@ -138,7 +138,7 @@ static bool is_copying_back(const struct volume *vol, const struct ledger_change
 /* An opening for maintenance ends with the reply, and the stores must have freed their space. */
 static bool is_settling(const struct volume *vol, const struct ledger_change *c)
 {
-	return vol->cfg->maintenance && volume_now(vol) - c->since_ns < SETTLE_NS &&
+	return vol->cfg->opener == OPEN_MAINTENANCE && volume_now(vol) - c->since_ns < SETTLE_NS &&
 	       (!ledger_is_idle(vol->ledger) || co_is_syncing_cuts(vol->co) ||
 		is_copying_back(vol, c));
 }
@@ -211,7 +211,7 @@ json_t *volume_handle_book(void *ctx, const json_t *req)
 	if (xbd_uuid_parse(get_text(req, "volume"), &uuid) || !uuid_equal(&uuid, &vol->cfg->uuid))
 		return json_pack("{s:s}", "error",
 				 "this export serves another volume of that name");
-	if (!vol->co || vol->cfg->stands_by || co_is_fenced(vol->co))
+	if (!vol->co || vol->stands_by || co_is_fenced(vol->co))
 		return json_pack("{s:b, s:i}", "done", true, "result", -XBD_EFENCED);
 	vol->is_displaced |= !strcmp(change, "displace");
 	if (!change[0] || !strcmp(change, "displace"))
@@ -263,7 +263,8 @@ static void follow_mirror(struct volume *vol)
 	const struct xbd_book_mirror *m = ledger_get_mirror(vol->ledger);
 
 	vol->blk.fences_new = m && m->role != XBD_ROLE_PRIMARY && !vol->cfg->receives;
-	if (m && xbd_mirror_is_copy(m) && !vol->cfg->program && !vol->cfg->maintenance)
+	if (m && xbd_mirror_is_copy(m) && !vol->cfg->program &&
+	    vol->cfg->opener != OPEN_MAINTENANCE)
 		vol->leave_at = vol->leave_at ?: volume_now(vol) + REPLY_NS;
 }
 

@@ -384,7 +384,7 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 		if (vol->fenced)
 			break;
 		vol->fenced = true;
-		if (vol->cfg->maintenance) {
+		if (vol->cfg->opener == OPEN_MAINTENANCE) {
 			volume_log_info(vol,
 					"another host is opening volume %s and takes precedence",
 					vol->cfg->volume);

@@ -17,25 +17,39 @@
 
 static bool is_blocked(const struct handover *h)
 {
-	return h->rival.blocks_write && !h->summoned;
+	return h->rival.blocks_write && !h->wishes.summoned;
+}
+
+static bool is_pinned(const struct handover *h)
+{
+	return h->hooks.is_pinned(h->hooks.ctx);
 }
 
 static struct co_standby_config make_config(const struct handover *h, bool writer_waits)
 {
-	struct co_standby_config cfg = h->cfg;
+	const struct handover_wishes *w = &h->wishes;
+	bool wants_unused =
+		w->wants_unused || (blk_has_path(h->blk, BLK_PATH_STANDBY) && XBD_RULE(N3_FOLLOWS));
+	bool is_away = blk_now(h->blk) < h->away_until && !blk_count_clients(h->blk, 1) &&
+		       !w->summoned && !wants_unused;
+	struct co_standby_config cfg = {
+		.rank = h->terms.rank,
+		.may_ask = (h->terms.may_ask || h->own || writer_waits || w->summoned) &&
+			   !w->only_resumes,
+		.wrote_in =
+			writer_waits && !w->summoned && h->newest ? writer_epoch(h->newest, 0) : 0,
+		.released = h->released,
+		.hold_ms = h->hold_ms,
+		.silence_ms = h->released ? 0 : h->terms.silence_ms,
+		.only_watches = w->only_watches || is_away,
+		.follows_clients = !w->only_resumes,
+		.wants_unused = wants_unused || is_blocked(h),
+		.is_patient = !w->wants_unused && !is_blocked(h),
+		.is_summoned = w->summoned,
+		.epochs = h->newest ? h->newest->epoch : NULL,
+		.nepochs = h->newest ? h->newest->nshards : 0,
+	};
 
-	cfg.is_patient = !cfg.wants_unused && !is_blocked(h);
-	cfg.wants_unused |= blk_has_path(h->blk, BLK_PATH_STANDBY) && XBD_RULE(N3_FOLLOWS);
-	cfg.may_ask |= (h->nepochs && !h->inherited) || writer_waits || h->summoned;
-	cfg.wrote_in = writer_waits && !h->summoned && h->nepochs ? h->epochs[0] : 0;
-	cfg.may_ask &= !h->only_resumes;
-	cfg.follows_clients = !h->only_resumes;
-	cfg.only_watches |= blk_now(h->blk) < h->away_until && !blk_count_clients(h->blk, 1) &&
-			    !h->summoned && !cfg.wants_unused;
-	cfg.wants_unused |= is_blocked(h);
-	cfg.is_summoned = h->summoned;
-	cfg.epochs = h->epochs;
-	cfg.nepochs = h->nepochs;
 	if (h->is_paused) {
 		cfg.only_watches = true;
 		cfg.may_ask &= cfg.wrote_in != 0; /* then it only announces them */
@@ -44,72 +58,110 @@ static struct co_standby_config make_config(const struct handover *h, bool write
 	return cfg;
 }
 
-/* If the volume has grown under another owner, all data in its new shards is that owner's. */
-static void add_new_shards(struct handover *h, const struct co *co)
+static uint32_t count_shards(const struct co *co, uint32_t at_least)
 {
-	struct co_shard_status st;
-
-	while (h->nepochs && !h->lacks_epochs && co_shard_status(co, h->nepochs, &st)) {
-		uint32_t *epochs = realloc(h->epochs, (h->nepochs + 1ul) * sizeof(*epochs));
-
-		if (!epochs)
-			return;
-		h->epochs = epochs;
-		h->epochs[h->nepochs++] = 0;
-	}
+	while (co_shard_status(co, at_least, &(struct co_shard_status){0}))
+		at_least++;
+	return at_least;
 }
 
-bool handover_inherit(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n)
+/* If the volume has grown under another owner, all data in its new shards is that owner's. */
+static void widen_search(struct handover *h, const struct co *co)
 {
-	struct co_standby_config cfg;
+	struct writer_record *old = h->newest;
+	uint32_t n = count_shards(co, old ? old->nshards : 0);
+	struct writer_record *wider =
+		old && n == old->nshards ? NULL : writer_new(&h->blk->history.volume, n);
+
+	if (!wider)
+		return;
+	for (uint32_t i = 0; old && i < n; i++)
+		wider->epoch[i] = writer_epoch(old, i);
+	free(old);
+	h->newest = wider;
+}
+
+/* The caller configures the coordinator again. Without memory, writers are fenced needlessly. */
+static void extend_search(struct handover *h, struct co *co, const struct writer_record *r)
+{
+	bool is_raised = false;
 
 	/* An opening that has begun would not search for writes after these epochs. */
-	if (!n || co_has_begun_opening(co))
-		return false;
-	if (h->nepochs)
-		return epochs[0] <= h->epochs[0];
-	h->epochs = calloc(n, sizeof(*h->epochs));
-	if (!h->epochs)
-		return false;
-	for (; h->nepochs < n; h->nepochs++)
-		h->epochs[h->nepochs] = (uint32_t)min_u64(epochs[h->nepochs], XBD_EPOCH_MAX);
-	h->inherited = true;
-	add_new_shards(h, co);
-	cfg = make_config(h, false);
-	cfg.follows_clients = h->role == HANDOVER_STANDBY;
-	co_standby_configure(co, &cfg);
-	return true;
+	if (co_has_begun_opening(co) || writer_judge(r, &h->blk->history) != WRITER_UNDECIDED)
+		return;
+	widen_search(h, co);
+	for (uint32_t i = 0; h->newest && i < h->newest->nshards; i++) {
+		uint32_t epoch = (uint32_t)min_u64(writer_epoch(r, i), XBD_EPOCH_MAX);
+
+		is_raised |= epoch > h->newest->epoch[i];
+		h->newest->epoch[i] = (uint32_t)max_u64(epoch, h->newest->epoch[i]);
+	}
+	if (is_raised)
+		co_standby_check_again(co);
 }
 
-bool handover_continue(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n,
-		       bool inherited)
+static void search_for_channels(struct handover *h, struct co *co)
 {
-	if (h->nepochs || !handover_inherit(h, co, epochs, n))
-		return false;
-	h->inherited = inherited;
-	return true;
+	LIST_FOR_EACH (struct blk_channel, ch, &h->blk->channels, link)
+		extend_search(h, co, ch->writer);
 }
 
-void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns)
+void handover_init(struct handover *h, struct blk *blk, const struct handover_hooks *hooks,
+		   bool may_vacate)
+{
+	*h = (struct handover){.blk = blk, .hooks = *hooks, .may_vacate = may_vacate};
+	blk->history.is_known = false;
+}
+
+void handover_expect_writer(struct handover *h, struct co *co, const struct writer_record *r)
 {
 	struct co_standby_config cfg;
 
-	XBD_ASSERT(!h->blk->in_flight);
-	add_new_shards(h, co);
+	XBD_ASSERT(h->role == HANDOVER_OPENING && !co_has_begun_opening(co));
+	extend_search(h, co, r);
 	cfg = make_config(h, false);
+	cfg.follows_clients = false;
+	co_standby_configure(co, &cfg);
+}
+
+static void drop_device(struct handover *h)
+{
+	free(h->device);
+	h->device = NULL;
+}
+
+void handover_set_device(struct handover *h, struct co *co, const struct writer_record *r)
+{
+	drop_device(h);
+	if (!r)
+		return;
+	h->device = writer_copy(r);
+	handover_expect_writer(h, co, r);
+}
+
+void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns,
+		       const struct handover_terms *terms)
+{
+	struct co_standby_config cfg;
+
+	XBD_ASSERT(!h->blk->in_flight && !h->blk->history.is_known);
+	h->terms = *terms;
 	h->role = HANDOVER_STANDBY;
+	extend_search(h, co, h->own);
+	extend_search(h, co, h->device);
+	search_for_channels(h, co);
+	cfg = make_config(h, false);
 	h->blk->holds_when_fenced = true;
 	blk_hold(h->blk);
 	co_stand_by(co, now_ns, &cfg);
 }
 
-static bool has_another_host_written(const struct handover *h, const struct co *co,
-				     uint32_t nshards)
+void handover_give_up(struct handover *h)
 {
-	for (uint32_t i = 0; i < nshards; i++)
-		if (i >= h->nepochs || co_last_written(co, i) > h->epochs[i])
-			return true;
-	return false;
+	XBD_ASSERT(!h->blk->holds_when_fenced);
+	blk_resume(h->blk);
+	h->role = HANDOVER_SERVING;
+	drop_device(h);
 }
 
 /* Once a client has left, the others may have come for a migration. */
@@ -141,7 +193,7 @@ static void step_first_write(struct handover *h, const struct co *co)
 {
 	uint64_t now = blk_now(h->blk);
 
-	if (co_is_recalled(co, now) && !h->is_pinned(h->ctx)) {
+	if (co_is_recalled(co, now) && !is_pinned(h)) {
 		blk_hold_changes(h->blk, now + HANDOVER_QUIET_MS * NS_MS);
 	} else if (now < h->writes_at) {
 		blk_hold_changes(h->blk, h->writes_at);
@@ -171,27 +223,43 @@ static void note_recall(struct handover *h)
 	h->rival.blocks_write = blk_waiters(h->blk).change && XBD_RULE(S14_BLOCKED);
 }
 
-static enum handover_event acquire(struct handover *h, const struct co *co, uint32_t nshards)
+static uint32_t find_last_written(const void *co, uint32_t shard)
 {
-	bool written;
+	return co_last_written(co, shard);
+}
+
+/* A client that a device brings has written whenever the device has. */
+static const struct writer_record *find_own_record(const struct handover *h)
+{
+	return h->own ?: h->device;
+}
+
+static enum handover_event acquire(struct handover *h, const struct co *co)
+{
+	struct writer_history *history = &h->blk->history;
 
 	if (h->is_paused)
 		return HANDOVER_NOTHING;
-	written = has_another_host_written(h, co, nshards);
-	if (h->device == HANDOVER_DEVICE_WAITS)
-		h->device = written && XBD_RULE(H3_DEVICE) ? HANDOVER_DEVICE_STALE
-							   : HANDOVER_DEVICE_RESUMES;
+	history->is_known = true;
+	history->nshards = count_shards(co, 0);
+	history->last_written = find_last_written;
+	history->ctx = co;
+	h->verdict = (struct handover_verdict){0};
+	if (h->device)
+		h->verdict.device =
+			XBD_RULE(H3_DEVICE) ? writer_judge(h->device, history) : WRITER_CURRENT;
 	if (h->role == HANDOVER_STANDBY) {
 		/* The other writer is gone, but it has changed what these clients have read. */
-		if (written && is_blocked(h) && XBD_RULE(H4_OUTRUN))
+		if (is_blocked(h) && writer_judge(h->own, history) == WRITER_OLD &&
+		    XBD_RULE(H4_OUTRUN))
 			blk_mark_all_writers(h->blk);
-		/* Front ends verify the writers of an earlier process, each by its own record. */
-		h->fenced_clients = written && !h->inherited ? blk_fence_writers(h->blk) : 0;
+		h->verdict.fenced_clients = blk_judge_writers(h->blk, find_own_record(h));
 		blk_resume(h->blk);
 		delay_first_write(h, co);
 	}
+	drop_device(h);
 	h->role = HANDOVER_SERVING;
-	h->unused_at = blk_now(h->blk) + (h->cfg.wants_unused ? MAP_NS : RECONNECT_NS);
+	h->unused_at = blk_now(h->blk) + (h->wishes.wants_unused ? MAP_NS : RECONNECT_NS);
 	return HANDOVER_ACQUIRED;
 }
 
@@ -200,43 +268,59 @@ static void configure_standby(struct handover *h, struct co *co)
 	struct blk_waiters waiters = blk_waiters(h->blk);
 	struct co_standby_config cfg;
 
-	waiters.writer |= h->device == HANDOVER_DEVICE_WAITS;
+	waiters.writer |= h->device != NULL;
 	follow_clients(h);
 	h->rival.blocks_write &= waiters.change;
 	waiters.any &= !is_blocked(h);
 	cfg = make_config(h, waiters.writer);
-	cfg.only_readers = waiters.only_readers && h->device != HANDOVER_DEVICE_WAITS;
+	cfg.only_readers = waiters.only_readers && !h->device;
 	co_standby_configure(co, &cfg);
-	co_standby_set_wanted(co, waiters.any || waiters.writer || h->summoned || h->only_resumes);
+	co_standby_set_wanted(co, waiters.any || waiters.writer || h->wishes.summoned ||
+					  h->wishes.only_resumes);
 }
 
 void handover_pause(struct handover *h, struct co *co, bool is_paused)
 {
 	h->is_paused = is_paused;
-	if (h->role == HANDOVER_STANDBY && !co_is_fenced(co) && !co_is_serving(co))
+	if (co && h->role == HANDOVER_STANDBY && !co_is_fenced(co) && !co_is_serving(co))
 		configure_standby(h, co);
 }
 
-static enum handover_event step_standby(struct handover *h, struct co *co, uint32_t nshards)
+static enum handover_event step_standby(struct handover *h, struct co *co)
 {
 	if (co_is_fenced(co))
 		return HANDOVER_LOST;
 	if (co_is_serving(co))
-		return acquire(h, co, nshards);
-	h->fenced_clients = 0;
-	if (co_standby_is_overwritten(co)) {
-		h->fenced_clients = blk_fence_writers(h->blk);
-		if (h->device == HANDOVER_DEVICE_WAITS)
-			h->device = HANDOVER_DEVICE_STALE;
+		return acquire(h, co);
+	h->verdict = (struct handover_verdict){0};
+	search_for_channels(h, co);
+	/* Unless the opening has begun, no record is newer than the search. Else it decides soon.
+	 */
+	if (co_standby_is_overwritten(co) && !co_has_begun_opening(co)) {
+		h->verdict.fenced_clients = blk_fence_writers(h->blk);
+		h->verdict.device = h->device ? WRITER_OLD : WRITER_UNDECIDED;
+		drop_device(h);
 	}
 	configure_standby(h, co);
-	return h->fenced_clients ? HANDOVER_OVERWRITTEN : HANDOVER_NOTHING;
+	return h->verdict.fenced_clients || h->verdict.device ? HANDOVER_OVERWRITTEN
+							      : HANDOVER_NOTHING;
+}
+
+/* Without memory for it, clients that have written will count as old writers. */
+static struct writer_record *make_record(const struct handover *h, const struct co *co)
+{
+	struct writer_record *r = writer_new(&h->blk->history.volume, count_shards(co, 0));
+	struct co_shard_status st;
+
+	for (uint32_t i = 0; r && co_shard_status(co, i, &st); i++)
+		r->epoch[i] = st.served_epoch;
+	return r;
 }
 
 static bool vacates(const struct handover *h, const struct co *co)
 {
 	return h->may_vacate && co_is_asked_to_vacate(co, blk_now(h->blk)) &&
-	       !blk_count_clients(h->blk, 1) && !h->is_pinned(h->ctx);
+	       !blk_count_clients(h->blk, 1) && !is_pinned(h);
 }
 
 static bool yields_unused_volume(struct handover *h, const struct co *co)
@@ -250,8 +334,8 @@ static bool yields_unused_volume(struct handover *h, const struct co *co)
 	}
 	if (!h->unused_at) /* a multipath client does not wait for its own reconnect */
 		h->unused_at = blk_now(h->blk) + (h->had_path ? 0 : RECONNECT_NS);
-	return blk_now(h->blk) >= h->unused_at && !h->cfg.wants_unused &&
-	       co_is_wanted_if_unused(co, blk_now(h->blk)) && !h->is_pinned(h->ctx);
+	return blk_now(h->blk) >= h->unused_at && !h->wishes.wants_unused &&
+	       co_is_wanted_if_unused(co, blk_now(h->blk)) && !is_pinned(h);
 }
 
 static enum handover_event step_owner(struct handover *h, struct co *co)
@@ -268,10 +352,11 @@ static enum handover_event step_owner(struct handover *h, struct co *co)
 	if (co_is_fenced(co)) {
 		if (!h->blk->holds_when_fenced)
 			return HANDOVER_NOTHING;
-		if (h->has_device(h->ctx)) {
-			h->device = HANDOVER_DEVICE_WAITS;
+		if (h->hooks.has_device(h->hooks.ctx)) {
+			drop_device(h);
+			h->device = make_record(h, co);
 			blk_mark_all_writers(h->blk);
-		} else if (h->is_pinned(h->ctx)) {
+		} else if (is_pinned(h)) {
 			h->blk->holds_when_fenced = false;
 			blk_resume(h->blk);
 			return HANDOVER_FAILED_PINNED;
@@ -282,7 +367,7 @@ static enum handover_event step_owner(struct handover *h, struct co *co)
 			return HANDOVER_NOTHING;
 		if (request == CO_HANDOVER_REFUSED)
 			return request == last ? HANDOVER_NOTHING : HANDOVER_REFUSED_OLD;
-		if (h->is_pinned(h->ctx))
+		if (is_pinned(h))
 			return request == last ? HANDOVER_NOTHING : HANDOVER_REFUSED_PINNED;
 		/* A reader elsewhere must not make a write wait anew with each handover. */
 		if (is_delayed && !co_is_recalled(co, blk_now(h->blk)) &&
@@ -294,28 +379,22 @@ static enum handover_event step_owner(struct handover *h, struct co *co)
 	return HANDOVER_NOTHING;
 }
 
-/* Without memory for the epochs, clients that have written will count as old writers. */
-static void remember_epochs(struct handover *h, const struct co *co, uint32_t nshards)
+static void end_ownership(struct handover *h, const struct co *co)
 {
-	struct co_shard_status st;
-
-	h->inherited = h->lacks_epochs = false;
-	free(h->epochs);
-	h->epochs = calloc(nshards, sizeof(*h->epochs));
-	for (h->nepochs = 0;
-	     h->epochs && h->nepochs < nshards && co_shard_status(co, h->nepochs, &st);)
-		h->epochs[h->nepochs++] = st.served_epoch;
-}
-
-void handover_suspend(struct handover *h, const struct co *co, uint32_t nshards)
-{
-	if (h->role != HANDOVER_SERVING && h->role != HANDOVER_LEAVING)
-		return;
-	remember_epochs(h, co, nshards);
+	free(h->own);
+	h->own = make_record(h, co);
+	h->blk->history.is_known = false;
 	blk_mark_writers(h->blk);
 }
 
-static enum handover_event step_leaver(struct handover *h, struct co *co, uint32_t nshards)
+const struct writer_record *handover_suspend(struct handover *h, const struct co *co)
+{
+	if (h->blk->history.is_known)
+		end_ownership(h, co);
+	return find_own_record(h);
+}
+
+static enum handover_event step_leaver(struct handover *h, struct co *co)
 {
 	bool fenced = co_is_fenced(co);
 
@@ -329,13 +408,12 @@ static enum handover_event step_leaver(struct handover *h, struct co *co, uint32
 	}
 	if (h->blk->in_flight)
 		return HANDOVER_NOTHING;
-	remember_epochs(h, co, nshards);
 	if (co_is_borrowed(co) && co_is_recalled(co, blk_now(h->blk)))
 		note_recall(h);
-	blk_mark_writers(h->blk);
+	end_ownership(h, co);
 	h->away_until = vacates(h, co) ? blk_now(h->blk) + AWAY_NS : 0;
-	h->cfg.released = !fenced && h->nepochs ? h->epochs[0] : 0;
-	h->cfg.hold_ms = fenced ? 0 : co_next_hold_ms(co);
+	h->released = !fenced && h->own ? writer_epoch(h->own, 0) : 0;
+	h->hold_ms = fenced ? 0 : co_next_hold_ms(co);
 	return fenced ? HANDOVER_LOST : HANDOVER_RELEASE;
 }
 
@@ -347,29 +425,32 @@ static bool is_stranded(const struct handover *h, const struct co *co)
 		co_is_stranded_and_wanted(co, blk_now(h->blk)));
 }
 
-static enum handover_event step_role(struct handover *h, struct co *co, uint32_t nshards)
+static enum handover_event step_role(struct handover *h, struct co *co)
 {
 	enum handover_event event = HANDOVER_NOTHING;
 
 	if (is_stranded(h, co) &&
-	    (h->role == HANDOVER_STANDBY || h->role == HANDOVER_OPENING || !h->is_pinned(h->ctx))) {
+	    (h->role == HANDOVER_STANDBY || h->role == HANDOVER_OPENING || !is_pinned(h))) {
 		h->blk->holds_when_fenced = h->role != HANDOVER_OPENING;
 		co_abandon(co);
 		return HANDOVER_ABANDONED;
 	}
 	if (h->role == HANDOVER_OPENING && co_is_serving(co))
-		return acquire(h, co, nshards);
+		return acquire(h, co);
 	if (h->role == HANDOVER_STANDBY)
-		return step_standby(h, co, nshards);
+		return step_standby(h, co);
 	if (h->role == HANDOVER_SERVING)
 		event = step_owner(h, co);
-	return h->role == HANDOVER_LEAVING ? step_leaver(h, co, nshards) : event;
+	return h->role == HANDOVER_LEAVING ? step_leaver(h, co) : event;
 }
 
-enum handover_event handover_step(struct handover *h, struct co *co, uint32_t nshards)
+enum handover_event handover_step(struct handover *h, struct co *co,
+				  const struct handover_wishes *wishes)
 {
-	enum handover_event event = step_role(h, co, nshards);
+	enum handover_event event;
 
+	h->wishes = *wishes;
+	event = step_role(h, co);
 	if (!list_is_empty(&h->blk->paths))
 		blk_step_paths(h->blk, h->role == HANDOVER_SERVING && co_has_quorum(co));
 	return event;
@@ -377,7 +458,8 @@ enum handover_event handover_step(struct handover *h, struct co *co, uint32_t ns
 
 void handover_free(struct handover *h)
 {
-	free(h->epochs);
-	h->epochs = NULL;
-	h->nepochs = 0;
+	free(h->own);
+	free(h->device);
+	free(h->newest);
+	h->own = h->device = h->newest = NULL;
 }

@@ -20,14 +20,6 @@
 
 enum handover_role { HANDOVER_OPENING, HANDOVER_SERVING, HANDOVER_LEAVING, HANDOVER_STANDBY };
 
-/* A mapped device caches data, so it counts as a client that has written and always waits. */
-enum handover_device {
-	HANDOVER_DEVICE_NONE,
-	HANDOVER_DEVICE_WAITS,
-	HANDOVER_DEVICE_RESUMES, /* this host owns the volume, and no other has written */
-	HANDOVER_DEVICE_STALE,
-};
-
 enum handover_event {
 	HANDOVER_NOTHING,
 	HANDOVER_ACQUIRED,
@@ -54,54 +46,86 @@ struct handover_rival {
 	size_t channels;
 };
 
-/* Zero it, then set the first group. It outlives each coordinator. */
-struct handover {
-	struct blk *blk;
+struct handover_hooks {
 	/* Whether a client caches data that would be stale when the volume returns. */
 	bool (*is_pinned)(void *ctx);
 	/* Whether that client is a mapped device, which can wait if this host is fenced. */
 	bool (*has_device)(void *ctx);
 	void *ctx;
-	struct co_standby_config cfg; /* rank, may_ask, silence_ms, wants_unused */
-	bool summoned;		      /* an administrator has requested a takeover */
-	enum handover_device device;  /* the caller may set NONE, or WAITS after handover_inherit */
-	bool lacks_epochs; /* handover_inherit gets only some of the shards that were served */
-	bool may_vacate;   /* it was started as a standby */
+};
+
+/* For one period as a standby. */
+struct handover_terms {
+	uint32_t rank, silence_ms; /* as in struct co_standby_config */
+	bool may_ask;		   /* also before it has owned the volume */
+};
+
+/* What the caller wants at the moment. */
+struct handover_wishes {
+	bool summoned;	   /* an administrator has requested a takeover */
+	bool wants_unused; /* as in struct co_standby_config, like the next */
+	bool only_watches;
 	bool only_resumes; /* it opens the volume as soon as that is free, but never requests it */
+};
+
+/* Of the last HANDOVER_ACQUIRED or HANDOVER_OVERWRITTEN. */
+struct handover_verdict {
+	unsigned fenced_clients;
+	enum writer_verdict device; /* WRITER_UNDECIDED = none has waited */
+};
+
+/* It outlives each coordinator. Only handover.c changes it. */
+struct handover {
+	struct blk *blk;
+	struct handover_hooks hooks;
+	bool may_vacate;
+	struct handover_terms terms;
+	struct handover_wishes wishes;
 
 	enum handover_role role;
-	bool is_paused;		 /* see handover_pause */
-	unsigned fenced_clients; /* by the last HANDOVER_ACQUIRED or HANDOVER_OVERWRITTEN */
-	uint32_t *epochs;	 /* by shard: the last epoch in which this host served it */
-	uint32_t nepochs;	 /* 0 = it never did */
-	bool inherited;		 /* the epochs are those of an earlier process */
-	uint64_t unused_at;	 /* from then on the volume counts as unused; 0 = it has clients */
-	bool had_path;		 /* its last clients included an active path */
-	uint64_t away_until;	 /* it has vacated the volume, and takes it only for a client */
-	uint64_t writes_at;	 /* writes are held at least until then; 0 = they are not */
+	bool is_paused; /* see handover_pause */
+	struct handover_verdict verdict;
+	struct writer_record
+		*own; /* of the clients that have written here; NULL = it never served */
+	/* Of a mapped device, which caches data and so always waits as a writer; NULL = none. */
+	struct writer_record *device;
+	/* The latest epochs of all records: the coordinator looks for writes after them. */
+	struct writer_record *newest;
+	uint32_t released, hold_ms; /* as in struct co_standby_config */
+	uint64_t unused_at;  /* from then on the volume counts as unused; 0 = it has clients */
+	bool had_path;	     /* its last clients included an active path */
+	uint64_t away_until; /* it has vacated the volume, and takes it only for a client */
+	uint64_t writes_at;  /* writes are held at least until then; 0 = they are not */
 	struct handover_rival rival;
 	enum co_handover last_request;
 };
 
+/* blk->history.volume is set. */
+void handover_init(struct handover *h, struct blk *blk, const struct handover_hooks *hooks,
+		   bool may_vacate);
+/* A writer that is not connected may return, and has less chance of being fenced needlessly. */
+void handover_expect_writer(struct handover *h, struct co *co, const struct writer_record *r);
+/* Before this host owns the volume: a mapped device waits with this record. NULL: none does. */
+void handover_set_device(struct handover *h, struct co *co, const struct writer_record *r);
 /*
- * A client has written through an earlier process, which served the shards in these epochs. Returns
- * whether it can wait as a writer; never while the coordinator opens or serves the volume.
+ * The connected clients pass to another process, so no request may follow. Returns the record of
+ * those that have none of their own; NULL = they are old writers.
  */
-bool handover_inherit(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n);
-/* The connected clients pass to another process, which gets `epochs`. No request may follow. */
-void handover_suspend(struct handover *h, const struct co *co, uint32_t nshards);
-/* In that process, in place of handover_inherit. `inherited`: as it was in the first one. */
-bool handover_continue(struct handover *h, struct co *co, const uint32_t *epochs, uint32_t n,
-		       bool inherited);
+const struct writer_record *handover_suspend(struct handover *h, const struct co *co);
 /* In place of co_open. */
-void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns);
+void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns,
+		       const struct handover_terms *terms);
+/* It was fenced, and all requests fail from now on. */
+void handover_give_up(struct handover *h);
 /*
  * While it is paused, a standby neither takes nor requests the volume, and an opening that has
  * begun does not end with HANDOVER_ACQUIRED. The owner still learns of writers that wait here.
+ * co: NULL = the next step configures it.
  */
 void handover_pause(struct handover *h, struct co *co, bool is_paused);
 /* After each co_tick. The coordinator and the block layer may have new work afterwards. */
-enum handover_event handover_step(struct handover *h, struct co *co, uint32_t nshards);
+enum handover_event handover_step(struct handover *h, struct co *co,
+				  const struct handover_wishes *wishes);
 void handover_free(struct handover *h);
 
 #endif

@@ -204,9 +204,9 @@ static enum hub_lane_kind choose_kind(const struct hub *h, const struct volume_c
 		return HUB_OWNER;
 	if (cfg->snapshot)
 		return HUB_SNAPSHOT;
-	if (cfg->only_watches)
+	if (cfg->opener == OPEN_WATCH)
 		return HUB_WATCHER;
-	return cfg->maintenance ? HUB_MAINTENANCE : HUB_OWNER;
+	return cfg->opener == OPEN_MAINTENANCE ? HUB_MAINTENANCE : HUB_OWNER;
 }
 
 static struct hub_lane *find_lane(struct hub *h, enum hub_lane_kind kind)

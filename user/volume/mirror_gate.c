@@ -57,7 +57,7 @@ void volume_gate_follow_book(struct volume *vol)
 	const struct xbd_book_mirror *m = ledger_get_mirror(vol->ledger);
 	struct volume_gate *g = &vol->gate;
 
-	if (vol->cfg->maintenance || vol->cfg->receives)
+	if (vol->cfg->opener == OPEN_MAINTENANCE || vol->cfg->receives)
 		return;
 	if (m && m->role == XBD_ROLE_PRIMARY) {
 		if (!g->state || g->generation != m->generation)

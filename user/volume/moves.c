@@ -174,7 +174,7 @@ json_t *volume_handle_relayed(void *ctx, const json_t *req)
 	const struct volume *vol = ctx;
 	const struct admin_handler *h;
 
-	if (!cmd || !vol->co || vol->cfg->stands_by || co_is_fenced(vol->co))
+	if (!cmd || !vol->co || vol->stands_by || co_is_fenced(vol->co))
 		return NULL;
 	h = admin_find_handler(volume_relay_handlers, cmd);
 	if (h)

@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
+#include "control/text.h"
 #include "engine/health/finding.h"
+#include "engine/health/relay.h"
 
 #define END_MS	     500
 #define FINDINGS_MAX 6u /* they fit in META_LOCK_TEXT_MAX */
@@ -28,7 +30,7 @@ struct lock_holder *notice_new(struct lock_keeper *keeper, const struct xbd_conf
 	char host[XBD_NAME_MAX + 1] = "";
 
 	(void)gethostname(host, sizeof(host) - 1);
-	snprintf(o.stem[0], sizeof(o.stem[0]), "notice-%08x-%08x", hash_text(0, volume),
+	snprintf(o.stem[0], sizeof(o.stem[0]), NOTICE_PREFIX "%08x-%08x", hash_text(0, volume),
 		 hash_text(hash_text(0, host), conf->run_dir));
 	return lock_holder_new(keeper ?: notice_new_keeper(conf), &o);
 }
@@ -53,32 +55,40 @@ static json_t *select_findings(const json_t *findings)
 	return list;
 }
 
-bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
-		const json_t *findings)
+/* used: as for notice_set_waiting. */
+static bool set_text(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
+		     const json_t *findings, const struct xbd_uuid *used)
 {
 	json_auto_t *list = select_findings(findings), *o = NULL;
 	char host[XBD_NAME_MAX + 1] = "", *text = NULL;
 	bool is_set;
 
-	if (json_array_size(list)) {
+	if (json_array_size(list) || used) {
 		(void)gethostname(host, sizeof(host) - 1);
 		*n = *n ?: notice_new(NULL, conf, volume);
-		o = json_pack("{s:s, s:s, s:s, s:O}", "volume", volume, "host", host, "run_dir",
-			      conf->run_dir, "findings", list);
+		o = json_pack("{s:s, s:s, s:s, s:O, s:s*}", "volume", volume, "host", host,
+			      "run_dir", conf->run_dir, "findings", list, NOTICE_USED,
+			      used ? UUID_TEXT(used) : NULL);
 		text = json_dumps(o, JSON_COMPACT);
 	}
-	is_set = *n && !lock_holder_set(*n, text ?: "") && text;
+	is_set = *n && !lock_holder_set(*n, text ?: "") && json_array_size(list);
 	free(text);
 	return is_set;
 }
 
+bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
+		const json_t *findings)
+{
+	return set_text(n, conf, volume, findings, NULL);
+}
+
 bool notice_set_waiting(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
-			const char *why)
+			const char *why, const struct xbd_uuid *used)
 {
 	struct finding f =
 		finding_make(FINDING_EXPORT_WAITING, &(struct finding_args){.reason = why});
 	json_t *list = findings_json(&(struct findings){.at = &f, .n = why != NULL});
-	bool is_set = notice_set(n, conf, volume, list);
+	bool is_set = set_text(n, conf, volume, list, used);
 
 	json_decref(list);
 	return is_set;

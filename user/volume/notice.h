@@ -2,7 +2,8 @@
 /*
  * An export that serves no I/O publishes its findings for "xbd status" on other hosts. The notice
  * is the text of a lock in the metadata, so it ends with its process and wakes no other export:
- * {"volume", "host", "run_dir", "findings": [{"code", "node", "cause", "remedy"}]}.
+ * {"volume", "host", "run_dir", "findings": [{"code", "node", "cause", "remedy"}]}. While
+ * the host has clients but not the volume, NOTICE_USED has its UUID: commands treat it as in use.
  */
 #ifndef XBD_VOLUME_NOTICE_H
 #define XBD_VOLUME_NOTICE_H
@@ -17,12 +18,15 @@ struct lock_holder *notice_new(struct lock_keeper *keeper, const struct xbd_conf
 /*
  * Never blocks; a failure only leaves other hosts uninformed. *n may start as NULL. findings: as
  * from findings_json(). Only those of level "down" count; without any, the notice is withdrawn.
- * Returns whether there is a notice now.
+ * Returns whether the notice has findings now.
  */
 bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
 		const json_t *findings);
-/* The same for an export that waits to open its volume. why: NULL = that is no problem. */
+/*
+ * The same for an export that waits to open its volume. why: NULL = that is no problem. used: the
+ * volume of its clients, or NULL.
+ */
 bool notice_set_waiting(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
-			const char *why);
+			const char *why, const struct xbd_uuid *used);
 
 #endif

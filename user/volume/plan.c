@@ -9,9 +9,11 @@
 #include "base/assert.h"
 #include "base/guard.h"
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/sector.h"
 #include "control/meta/move.h"
+#include "control/query/ancestry.h"
 #include "control/query/look_up.h"
 #include "control/query/mirrors.h"
 #include "control/query/receiving.h"
@@ -130,7 +132,6 @@ static int load_snapshot(struct volume_plan *p, struct cluster *cl, const char *
 		return err;
 	p->v = p->snapshot->v;
 	p->snapshot->v.shards = NULL;
-	view_plan_label(text, p->label);
 	for (uint32_t i = 0; i < p->snapshot->nnodes; i++) {
 		struct volume_node *n = &p->node[p->nnodes];
 
@@ -202,7 +203,7 @@ struct volume_config volume_plan_config(const struct volume_plan *p, const struc
 		.key = p->has_key ? &p->key : NULL,
 		.is_clone = meta_is_clone(&p->v),
 		.conf = conf,
-		.volume = p->v.name,
+		.volume = *p->label ? p->label : p->v.name,
 		.uuid = p->v.uuid,
 		.size = p->v.size,
 		.sector_size = sector_size_of(&p->v.uuid),
@@ -222,16 +223,51 @@ void volume_plan_delete(struct volume_plan *p)
 	free(p);
 }
 
-int volume_plan_look_up(struct volume_plan *p, struct cluster *cl, const struct volume_opening *o)
+static int look_up_name(struct volume_plan *p, struct cluster *cl, const char *name,
+			const struct volume_opening *o)
 {
 	struct meta_volume v;
 
 	volume_plan_free(p);
-	if (strchr(o->name, '@'))
-		return load_snapshot(p, cl, o->name, o->with_older);
-	return text_name(o->name, "volume name", cl->why, sizeof(cl->why))
-		       ?: volume_look_up(cl, o->name, o->timeout_ms ?: LOOK_UP_QUICK_MS, &v)
+	if (strchr(name, '@'))
+		return load_snapshot(p, cl, name, o->with_older);
+	return text_name(name, "volume name", cl->why, sizeof(cl->why))
+		       ?: volume_look_up(cl, name, o->timeout_ms ?: LOOK_UP_QUICK_MS, &v)
 		       ?: volume_plan_load(p, cl->meta, &v, cl->why, sizeof(cl->why));
+}
+
+/* err: of the look-up by name, which stands if the volume has no other name. */
+static int follow_rename(struct volume_plan *p, struct cluster *cl, const struct volume_opening *o,
+			 int err)
+{
+	const struct failure first = cluster_save_failure(cl, err);
+	const char *snapshot = o->name + strcspn(o->name, "@");
+	char volume[XBD_NAME_MAX + 1], name[2 * sizeof(volume)];
+	AUTO(meta_volumes) all = {0};
+	const struct meta_volume *v;
+
+	snprintf(volume, sizeof(volume), "%.*s", (int)(snapshot - o->name), o->name);
+	cluster_close(cl);
+	err = volume_open_all_records(cl, &o->volume) ?: cluster_list_volumes(cl, &all);
+	v = ancestry_find(all.at, all.n, &o->volume);
+	/* A deleted volume keeps a hidden name while it has clones. */
+	if (err || !v || GUARD(HIDDEN_IS_DELETED, meta_is_hidden(v)) || !strcmp(v->name, volume))
+		return err ?: cluster_restore_failure(cl, &first);
+	snprintf(name, sizeof(name), "%s%s", v->name, snapshot);
+	err = look_up_name(p, cl, name, o);
+	p->is_renamed = !err;
+	return err == -XBD_ENOTFOUND ? look_up_name(p, cl, o->name, o) : err;
+}
+
+int volume_plan_look_up(struct volume_plan *p, struct cluster *cl, const struct volume_opening *o)
+{
+	int err = look_up_name(p, cl, o->name, o);
+
+	if (!uuid_zero(&o->volume) &&
+	    (err ? err == -XBD_ENOTFOUND : !uuid_equal(&p->v.uuid, &o->volume)))
+		err = follow_rename(p, cl, o, err);
+	view_plan_label(o->name, p->label);
+	return err;
 }
 
 static int admit_clients(struct volume_plan *p, struct cluster *cl, struct volume_opening *o,

@@ -17,7 +17,8 @@ struct volume_plan {
 	bool has_key;
 	struct view_plan *snapshot;   /* NULL = the volume itself is used */
 	struct lock_holder *hold;     /* of that snapshot, from volume_plan_open on */
-	char label[XBD_NAME_MAX + 1]; /* VOLUME@NAME, shortened if need be */
+	char label[XBD_NAME_MAX + 1]; /* the name that was looked up, shortened if need be */
+	bool is_renamed;	      /* that is not its name any more */
 };
 
 /* The plan takes over what v owns, and reads its nodes from m. 0 or negative errno and XBD_E*, with
@@ -32,6 +33,9 @@ struct volume_opening {
 	bool with_older;     /* as in view_plan_load() */
 	struct lock_keeper
 		*holds; /* as in read_hold_take(); with one, volume_plan_free never waits */
+	/* Unless zero: this volume is meant, even if it was renamed. Only if it is gone does the
+	 * name count. A rename can miss a host that is silent, and there the former name stays. */
+	struct xbd_uuid volume;
 
 	/* Results. */
 	bool is_refused;  /* the key is wrong or a receive is unfinished: waiting does not help */

@@ -75,7 +75,6 @@ void volume_arm_resume(struct volume *vol)
 	bool is_standby = vol->blk.holds_when_fenced && !vol->resume.state;
 
 	vol->resume = (struct volume_resume){.epoch = vol->resume.epoch};
-	vol->handover.only_resumes = false;
 	if (is_standby || !XBD_RULE(O5_KEEP_OWNER))
 		return;
 	vol->resume.state = RESUME_ARMED;
@@ -88,9 +87,7 @@ void volume_stay_fenced(struct volume *vol)
 	vol->blk.holds_when_fenced = false;
 	if (!co_is_fenced(vol->co))
 		co_abandon(vol->co);
-	blk_resume(&vol->blk);
-	vol->handover.role = HANDOVER_SERVING;
-	vol->handover.device = HANDOVER_DEVICE_NONE;
+	handover_give_up(&vol->handover);
 	vol->phase_changed = true;
 	volume_wake(vol);
 	volume_log_fenced(vol);
@@ -118,6 +115,6 @@ bool volume_run_resume(struct volume *vol)
 		volume_stay_fenced(vol);
 		return false;
 	}
-	vol->handover.only_resumes |= r->was_maintained || waited_ns > RECORD_NS;
-	return vol->handover.only_resumes;
+	r->may_reopen |= r->was_maintained || waited_ns > RECORD_NS;
+	return r->may_reopen;
 }

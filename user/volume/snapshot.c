@@ -45,11 +45,6 @@ const char *volume_name_older(void *ctx, uint32_t older)
 	return p && older < p->config.nsnapshots ? p->config.snapshot[older].name : NULL;
 }
 
-bool volume_is_snapshot_deleted(const struct volume *vol)
-{
-	return vol->snapshot && reader_status(vol->snapshot).error == -XBD_ENOTFOUND;
-}
-
 static json_t *snapshot_json(const struct volume *vol, const char *why)
 {
 	const struct view_plan *p = vol->cfg->snapshot;
@@ -63,7 +58,7 @@ static json_t *snapshot_json(const struct volume *vol, const char *why)
 	xbd_uuid_text(&p->record.snapshot.id, id);
 	return json_pack("{s:s, s:s, s:s, s:s, s:b, s:o}", "volume", p->v.name, "name",
 			 p->record.snapshot.name, "id", id, "why", why, "deleted",
-			 volume_is_snapshot_deleted(vol), "silent_nodes", silent);
+			 status.error == -XBD_ENOTFOUND, "silent_nodes", silent);
 }
 
 /* The offloads for writes do not apply. */

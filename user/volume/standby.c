@@ -70,7 +70,7 @@ static void report_state(struct volume *vol, enum co_standby_state state)
 			    "clients wait, because a client that has written still runs on the "
 			    "owner's host: if a guest was started twice, stop it on the waiting "
 			    "host; else stop the owner's clients");
-	else if (state != CO_STANDBY_BLIND && vol->handover.device == HANDOVER_DEVICE_WAITS)
+	else if (state != CO_STANDBY_BLIND && vol->handover.device)
 		report_wait(vol, false,
 			    "its mapped device waits: a handover was requested; if the owner "
 			    "refuses, its log has the reason");
@@ -85,56 +85,45 @@ static void report_state(struct volume *vol, enum co_standby_state state)
 
 static void stand_by(struct volume *vol)
 {
+	const struct opener_rules rules = opener_rules(vol->cfg->opener);
+	const struct handover_terms terms = {.rank = vol->cfg->standby_rank,
+					     .silence_ms = rules.silence_ms,
+					     .may_ask = rules.asks == ASKS_ALWAYS ||
+							volume_names_host(vol->cfg)};
+
 	vol->standby.since_ns = volume_now(vol);
-	vol->handover.cfg.rank = vol->cfg->standby_rank;
-	vol->handover.cfg.may_ask = vol->cfg->standby_named;
-	vol->handover.cfg.silence_ms = vol->handover.cfg.released ? 0 : vol->cfg->silence_ms;
-	handover_stand_by(&vol->handover, vol->co, volume_now(vol));
+	handover_stand_by(&vol->handover, vol->co, volume_now(vol), &terms);
 	volume_wake(vol);
-}
-
-bool volume_inherit_writer(struct volume *vol, const uint32_t *epochs, uint32_t n)
-{
-	return vol->co && n <= vol->cfg->nshards &&
-	       handover_inherit(&vol->handover, vol->co, epochs, n);
-}
-
-static bool has_no_device(void *ctx)
-{
-	return false;
 }
 
 void volume_start(struct volume *vol)
 {
 	const struct volume_config *cfg = vol->cfg;
+	enum opener_start start = opener_rules(cfg->opener).start;
 
 	if (vol->snapshot)
 		return;
 	vol->standby.digest = cfg->digest;
-	vol->handover.is_pinned = vol->ops->is_pinned ?: has_no_device;
-	vol->handover.has_device = vol->ops->has_device ?: has_no_device;
-	vol->handover.may_vacate = cfg->stands_by && !cfg->silence_ms; /* not export --wait */
-	vol->handover.ctx = vol->ctx;
 	volume_wake(vol);
-	if (cfg->stands_by)
+	if (start == START_AS_STANDBY)
 		stand_by(vol);
-	else if (cfg->waits) /* without handovers: requests wait in the coordinator */
+	else if (start == START_WHEN_FREE)
 		co_stand_by(vol->co, volume_now(vol),
 			    &(struct co_standby_config){.rank = cfg->standby_rank});
 	else if (cfg->free_epoch)
 		co_open_if_free(vol->co, volume_now(vol), cfg->free_epoch);
 	else
 		co_open(vol->co, volume_now(vol));
-	if (cfg->is_offered && cfg->free_epoch)
+	if (start == START_AS_STANDBY && cfg->free_epoch)
 		co_standby_take_if_free(vol->co, cfg->free_epoch);
 }
 
 /* Commands find the owner by the name of its control socket. */
 static void set_standby(struct volume *vol, bool stands_by)
 {
-	if (vol->config.stands_by == stands_by)
+	if (vol->stands_by == stands_by)
 		return;
-	vol->config.stands_by = stands_by;
+	vol->stands_by = stands_by;
 	vol->summoned_until = 0;
 	if (vol->admin)
 		vol->admin_at = volume_now(vol);
@@ -188,13 +177,10 @@ static int reopen_with(struct volume *vol, struct standby_query *q)
 	int err;
 
 	cfg.conf = vol->cfg->conf;
-	cfg.stands_by = true;
+	cfg.opener = vol->cfg->opener;
 	cfg.program = vol->cfg->program;
 	cfg.read_only = vol->cfg->read_only;
-	cfg.silence_ms = vol->cfg->silence_ms;
 	cfg.admin_optional = vol->cfg->admin_optional;
-	if (vol->cfg->is_offered)
-		volume_config_offer(&cfg);
 	/* Another standby on this host may have the socket's name, so that is retried. */
 	cfg.no_admin = true;
 	vol->standby.digest =
@@ -331,13 +317,15 @@ static void follow_metadata(struct volume *vol)
 {
 	struct volume_standby *s = &vol->standby;
 	uint32_t digest = record_watch_digest(vol->records);
-	bool is_due = digest && digest != s->digest && volume_now(vol) >= s->look_up_at;
-
-	/* A new coordinator is silent at first, and the owner must learn whether clients here run.
+	/* After a rename, each new watch reports the namesake's record and then the volume's own.
 	 */
-	vol->handover.cfg.only_watches =
-		is_due && vol->handover.cfg.released && volume_now(vol) - s->since_ns < ANNOUNCE_NS;
-	if (is_due && !vol->handover.cfg.only_watches && !s->query)
+	bool is_own = GUARD(OWN_RECORD_IS_CURRENT, digest == vol->cfg->digest);
+	bool is_due = digest && digest != s->digest && !is_own && volume_now(vol) >= s->look_up_at;
+
+	/* A new coordinator is silent at first, but the owner must learn of clients here. */
+	s->announces =
+		is_due && vol->handover.released && volume_now(vol) - s->since_ns < ANNOUNCE_NS;
+	if (is_due && !s->announces && !s->query)
 		(void)start_reload(vol, digest);
 }
 
@@ -359,7 +347,7 @@ static int handle_outdated(struct volume *vol)
 
 static void log_fenced_clients(struct volume *vol)
 {
-	unsigned fenced = vol->handover.fenced_clients;
+	unsigned fenced = vol->handover.verdict.fenced_clients;
 
 	if (fenced)
 		volume_log_warn(vol,
@@ -368,15 +356,22 @@ static void log_fenced_clients(struct volume *vol)
 				fenced, PLURAL(fenced));
 }
 
+static void report_old_writers(struct volume *vol)
+{
+	log_fenced_clients(vol);
+	if (!vol->cfg->program)
+		vol->ops->overwritten(vol->ctx, &vol->handover.verdict);
+}
+
 static void begin_serving(struct volume *vol)
 {
-	if (vol->cfg->stands_by)
+	if (vol->stands_by)
 		volume_log_info(vol, "this host owns the volume now");
 	log_fenced_clients(vol);
 	end_standby(vol);
 	volume_arm_resume(vol);
 	if (!vol->cfg->program)
-		vol->ops->acquired(vol->ctx);
+		vol->ops->acquired(vol->ctx, &vol->handover.verdict);
 }
 
 static int leave_volume(struct volume *vol, bool releases)
@@ -405,15 +400,26 @@ static void log_refusal(struct volume *vol, enum handover_event event)
 static bool takes_part(const struct volume *vol)
 {
 	if (!vol->cfg->program)
-		return !vol->cfg->maintenance;
+		return vol->cfg->opener != OPEN_MAINTENANCE;
 	return volume_is_resuming(vol) ||
 	       (vol->handover.role == HANDOVER_OPENING && co_is_serving(vol->co) &&
 		co_handover_state(vol->co) != CO_HANDOVER_STRANDED);
 }
 
+static enum handover_event step_handover(struct volume *vol)
+{
+	const struct handover_wishes wishes = {.summoned = volume_now(vol) < vol->summoned_until,
+					       .wants_unused = volume_now(vol) <
+							       vol->standby.wants_unused_until,
+					       .only_watches = vol->standby.announces,
+					       .only_resumes = vol->resume.may_reopen};
+
+	return handover_step(&vol->handover, vol->co, &wishes);
+}
+
 static int run_standby(struct volume *vol)
 {
-	struct handover *h = &vol->handover;
+	const struct handover *h = &vol->handover;
 	bool opening = h->role == HANDOVER_OPENING;
 	enum co_standby_state state;
 	enum handover_event event;
@@ -439,9 +445,7 @@ static int run_standby(struct volume *vol)
 	    !is_querying(vol, QUERY_PLAN) &&
 	    (co_is_serving(vol->co) || (!opening && state != CO_STANDBY_BLIND)))
 		check_name_again(vol);
-	h->summoned = volume_now(vol) < vol->summoned_until;
-	h->cfg.wants_unused = volume_now(vol) < vol->standby.wants_unused_until;
-	event = handover_step(h, vol->co, vol->cfg->nshards);
+	event = step_handover(vol);
 	if (event == HANDOVER_ABANDONED) {
 		volume_log_warn(vol,
 				"giving the volume up: this host reaches too few nodes, and a "
@@ -452,14 +456,14 @@ static int run_standby(struct volume *vol)
 		if (vol->resume.state == RESUME_ARMED)
 			vol->resume.state = RESUME_OFF; /* it is a standby from now on */
 		volume_wake(vol);
-		event = handover_step(h, vol->co, vol->cfg->nshards);
+		event = step_handover(vol);
 	}
 	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST)
 		return leave_volume(vol, event == HANDOVER_RELEASE);
 	if (event == HANDOVER_ACQUIRED)
 		begin_serving(vol);
 	else if (event == HANDOVER_OVERWRITTEN)
-		log_fenced_clients(vol);
+		report_old_writers(vol);
 	else if (event == HANDOVER_FAILED_PINNED && volume_is_resuming(vol))
 		volume_stay_fenced(vol);
 	else if (event == HANDOVER_FAILED_PINNED)
@@ -490,7 +494,7 @@ int volume_run_standby(struct volume *vol)
 		volume_stay_fenced(vol);
 		err = 0;
 	}
-	if (vol->cfg->stands_by && vol->handover.role == HANDOVER_SERVING) /* it stays fenced */
+	if (vol->stands_by && vol->handover.role == HANDOVER_SERVING) /* it stays fenced */
 		end_standby(vol);
 	return err;
 }

@@ -16,32 +16,15 @@ static void keep_note(void *query, const char *text)
 	json_array_append_new(q->notes, json_string_nocheck(text));
 }
 
-/* A rename can miss an owner that is silent or starting. On this host, the former name stays. */
-static int look_up_by_uuid(const struct standby_query *q, struct cluster *cl, struct volume_plan *p)
-{
-	char name[XBD_NAME_MAX + 1];
-	int err;
-
-	memcpy(name, q->name, sizeof(name));
-	err = volume_plan_look_up(p, cl, &(struct volume_opening){name});
-	if (err ? err != -XBD_ENOTFOUND : uuid_equal(&p->v.uuid, &q->uuid))
-		return err;
-	cluster_close(cl);
-	if (cluster_open(cl, false) || !meta_follow_rename(cl->meta, &q->uuid, name))
-		return err;
-	err = volume_plan_look_up(p, cl, &(struct volume_opening){name});
-	memcpy(p->v.name, q->name, sizeof(p->v.name));
-	return err;
-}
-
 static int query_plan(struct standby_query *q, struct cluster *cl)
 {
+	const struct volume_opening o = {.name = q->name, .volume = q->uuid};
 	int err;
 
 	cl->note = keep_note;
 	cl->note_ctx = q;
 	q->plan = calloc(1, sizeof(*q->plan));
-	err = q->plan ? look_up_by_uuid(q, cl, q->plan) : cluster_fail_memory(cl);
+	err = q->plan ? volume_plan_look_up(q->plan, cl, &o) : cluster_fail_memory(cl);
 	if (err)
 		return err;
 	q->is_replaced = !uuid_equal(&q->plan->v.uuid, &q->uuid);
@@ -119,5 +102,5 @@ void volume_drop_query(struct volume *vol)
 	if (vol->standby.query)
 		loop_call_free(&vol->standby.query->call);
 	vol->standby.query = NULL;
-	vol->handover.is_paused = false;
+	handover_pause(&vol->handover, NULL, false);
 }

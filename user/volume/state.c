@@ -46,7 +46,7 @@ bool volume_is_fenced(const struct volume *vol)
 
 bool volume_only_watches(const struct volume *vol)
 {
-	return vol->co && vol->cfg->stands_by && !co_has_begun_opening(vol->co);
+	return vol->co && vol->stands_by && !co_has_begun_opening(vol->co);
 }
 
 bool volume_is_blind(const struct volume *vol)
@@ -61,9 +61,9 @@ uint32_t volume_served_epoch(const struct volume *vol, uint32_t index)
 	return co_shard_status(vol->co, index, &s) ? s.served_epoch : 0;
 }
 
-bool volume_was_written_after(const struct volume *vol, uint32_t index, uint32_t epoch)
+void volume_read_records(struct volume *vol)
 {
-	return co_last_written(vol->co, index) > epoch;
+	record_watch_wake(vol->records);
 }
 
 bool volume_is_serving(const struct volume *vol)

@@ -3,6 +3,7 @@
 #include "control/admin/json.h"
 #include "control/admin/keys.h"
 #include "base/bits.h"
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "volume/private.h"
@@ -12,7 +13,8 @@
 #define ASK_NS		NS_S
 #define WANTS_UNUSED_NS (3 * NS_S) /* the caller repeats its request every second */
 #define CHECK_NS	(250 * NS_MS)
-#define CONFIRM_NS	NS_S /* an opening or a new epoch takes less */
+#define USED_NS		(200 * NS_MS) /* a handover for its clients takes less */
+#define CONFIRM_NS	NS_S	      /* an opening or a new epoch takes less */
 #define DIAGNOSE_NS	(10 * NS_S)
 
 static uint64_t uptime_ms(const struct volume *vol)
@@ -235,9 +237,10 @@ static uint64_t find_symptoms(struct volume *vol)
 
 	if (vol->snapshot)
 		return is_blocked || is_stalled;
-	if (vol->cfg->maintenance || vol->cfg->only_watches || co_is_fenced(vol->co))
+	if (vol->cfg->opener == OPEN_MAINTENANCE || vol->cfg->opener == OPEN_WATCH ||
+	    co_is_fenced(vol->co))
 		return 0;
-	if (vol->cfg->stands_by)
+	if (vol->stands_by)
 		return vol->standby.reported_well ? 0 : (uintptr_t)vol->standby.reported;
 	is_blocked |= co_oldest_request(vol->co, volume_now(vol)).age_ms >= BLOCKED_MS;
 	is_blocked |= vol->gate.state == GATE_WAITING;
@@ -263,9 +266,10 @@ static bool publish_findings(struct volume *vol)
 		n->notice = notice_new(hub_notices(vol->hub), cfg->conf, cfg->volume);
 	if (!n->notice)
 		return false;
-	if (!n->symptoms || cfg->stands_by)
+	if (!n->symptoms || vol->stands_by)
 		return notice_set_waiting(&n->notice, cfg->conf, cfg->volume,
-					  n->symptoms ? vol->standby.reported : NULL);
+					  n->symptoms ? vol->standby.reported : NULL,
+					  n->is_used ? &cfg->uuid : NULL);
 	status = vol->snapshot ? volume_describe_snapshot(vol, NULL) : describe_client(vol);
 	is_set =
 		notice_set(&n->notice, cfg->conf, cfg->volume, json_object_get(status, "findings"));
@@ -273,11 +277,26 @@ static bool publish_findings(struct volume *vol)
 	return is_set;
 }
 
+/* The stores do not know of a standby's idle clients, and the owner may close at any time. */
+static uint64_t update_use(struct volume *vol, uint64_t now)
+{
+	struct volume_notice *n = &vol->notice;
+	bool has_clients = vol->stands_by && !vol->cfg->program &&
+			   GUARD(STANDBY_CLIENTS_USE, blk_count_clients(&vol->blk, 1));
+
+	n->used_at = has_clients ? n->used_at ?: now + USED_NS : 0;
+	if (n->is_used != (has_clients && now >= n->used_at)) {
+		n->is_used = !n->is_used;
+		n->is_set = publish_findings(vol);
+	}
+	return n->used_at > now ? n->used_at : UINT64_MAX;
+}
+
 /* It wakes the loop only to confirm symptoms, or to withdraw a notice promptly. */
 uint64_t volume_update_notice(struct volume *vol)
 {
 	struct volume_notice *n = &vol->notice;
-	uint64_t now = volume_now(vol), before = n->symptoms;
+	uint64_t now = volume_now(vol), before = n->symptoms, used_at = update_use(vol, now);
 
 	if (now >= n->check_at) {
 		n->symptoms = find_symptoms(vol);
@@ -290,9 +309,9 @@ uint64_t volume_update_notice(struct volume *vol)
 			n->diagnose_at = now + DIAGNOSE_NS;
 		}
 	}
-	return n->is_set     ? n->check_at
-	       : n->symptoms ? max_u64(n->diagnose_at, n->check_at)
-			     : UINT64_MAX;
+	if (n->is_set)
+		return min_u64(used_at, n->check_at);
+	return n->symptoms ? min_u64(used_at, max_u64(n->diagnose_at, n->check_at)) : used_at;
 }
 
 static json_t *loop_json(const struct volume *vol)
@@ -380,10 +399,10 @@ static json_t *handle_take(void *ctx, const json_t *req)
 
 	if (json_is_true(json_object_get(req, "if_unused")))
 		vol->standby.wants_unused_until = volume_now(vol) + WANTS_UNUSED_NS;
-	else if (vol->cfg->stands_by && ms > 0)
+	else if (vol->stands_by && ms > 0)
 		vol->summoned_until =
 			volume_now(vol) + min_u64((uint64_t)ms, VOLUME_SUMMON_MS) * NS_MS;
-	return json_pack("{s:b}", "stands_by", vol->cfg->stands_by);
+	return json_pack("{s:b}", "stands_by", vol->stands_by);
 }
 
 const struct admin_handler volume_handlers[] = {

@@ -1,9 +1,25 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Waits until the replicas have caught up, and releases the volume. */
 #include "base/bits.h"
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "engine/coordinator/closing.h"
 #include "volume/private.h"
+
+static bool is_book_busy(const struct volume *vol)
+{
+	return !ledger_is_idle(vol->ledger) || volume_now(vol) < vol->poll_due_at;
+}
+
+bool volume_is_catching_up(const struct volume *vol)
+{
+	return vol->co && co_has_backlog(vol->co, is_book_busy(vol));
+}
+
+void volume_park(struct volume *vol)
+{
+	vol->is_parked = GUARD(PARKED_VOLUME_STAYS_OPEN, true);
+}
 
 void volume_continue_stop(struct volume *vol, bool may_wait)
 {
@@ -12,9 +28,8 @@ void volume_continue_stop(struct volume *vol, bool may_wait)
 		[CO_CLOSING_STALLED] = "it makes no progress",
 		[CO_CLOSING_TOO_SLOW] = "its resync takes too long",
 	};
-	bool is_book_busy = !ledger_is_idle(vol->ledger) || volume_now(vol) < vol->poll_due_at;
 	enum co_closing_state state =
-		co_closing_step(&vol->closing, vol->co, volume_now(vol), is_book_busy);
+		co_closing_step(&vol->closing, vol->co, volume_now(vol), is_book_busy(vol));
 
 	if (state == CO_CLOSING_WAITS && may_wait)
 		return;

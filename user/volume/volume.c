@@ -45,6 +45,7 @@ void volume_free_coordinator(struct volume *vol)
 {
 	volume_close_base(vol);
 	volume_reset_gate(vol);
+	vol->blk.history.is_known &= !vol->co;
 	co_free(vol->co);
 	ledger_free(vol->ledger);
 	vol->co = NULL;
@@ -60,7 +61,7 @@ int volume_make_coordinator(struct volume *vol)
 		.size = a->size,
 		.shard_blocks = a->shard_blocks,
 		.nshards = a->nshards,
-		.shards_spare = a->maintenance ? 0 : SHARDS_SPARE,
+		.shards_spare = a->opener == OPEN_MAINTENANCE ? 0 : SHARDS_SPARE,
 		.nnodes = vol->nnodes,
 		.shards = a->shards,
 		.ops_max = conf->ops_max,
@@ -72,7 +73,7 @@ int volume_make_coordinator(struct volume *vol)
 		.ackagg = net_ackagg_table(vol->net),
 		.lane = vol->member.lane->shared,
 		.pages = vol->hub->is_for_many ? &system_pages : NULL,
-		.yields = a->maintenance,
+		.yields = a->opener == OPEN_MAINTENANCE,
 		.yields_at_first = a->yields_at_first,
 		.only_checks = a->only_checks,
 		.has_key = vol->cipher || a->is_raw,
@@ -95,7 +96,7 @@ int volume_make_coordinator(struct volume *vol)
 		return volume_fail(vol, -ENOMEM, a->volume, NULL);
 	}
 	volume_use_bases(vol);
-	vol->has_queue = conf->on_no_quorum == CONF_IO_ERROR && !a->maintenance;
+	vol->has_queue = conf->on_no_quorum == CONF_IO_ERROR && a->opener != OPEN_MAINTENANCE;
 	if (vol->has_queue) {
 		err = request_queue_init(&vol->queue, vol->co,
 					 (uint64_t)a->shard_blocks * XBD_BLOCK_SIZE,
@@ -111,9 +112,9 @@ int volume_make_coordinator(struct volume *vol)
 static int plan_admin(struct volume *vol)
 {
 	const char *dir = vol->cfg->conf->run_dir;
-	const char *kind = vol->cfg->maintenance ? "maintenance"
-			   : vol->cfg->stands_by ? "standby"
-						 : "export";
+	const char *kind = vol->cfg->opener == OPEN_MAINTENANCE ? "maintenance"
+			   : vol->stands_by			? "standby"
+								: "export";
 	int err = admin_path(vol->admin_path, sizeof(vol->admin_path), dir, kind, vol->cfg->volume);
 
 	return err ? volume_fail(vol, err, dir, ADMIN_PATH_LONG) : 0;
@@ -122,7 +123,7 @@ static int plan_admin(struct volume *vol)
 /* The process before this one may have been killed in the other role. */
 static void remove_dead_socket(struct volume *vol)
 {
-	const char *kind = vol->cfg->stands_by ? "export" : "standby";
+	const char *kind = vol->stands_by ? "export" : "standby";
 	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
 	struct admin *a;
 
@@ -189,11 +190,11 @@ static void set_limits(void *ctx, const struct rate_limits *limits)
 int volume_listen(struct volume *vol)
 {
 	const struct volume_config *cfg = vol->cfg;
-	const struct record_watch_ops watch = {.node = volume_report_node,
-					       .grown = cfg->maintenance ? NULL
-									 : volume_report_growth,
-					       .limits = set_limits,
-					       .request = volume_handle_relayed};
+	const struct record_watch_ops watch = {
+		.node = volume_report_node,
+		.grown = cfg->opener == OPEN_MAINTENANCE ? NULL : volume_report_growth,
+		.limits = set_limits,
+		.request = volume_handle_relayed};
 	int err;
 
 	XBD_ASSERT(volume_is_open(vol) && !vol->admin && !vol->records);
@@ -243,6 +244,25 @@ static uint32_t find_shard_number(void *ctx, uint32_t index)
 	return index < cfg->nshards ? cfg->shards[index].id : 0;
 }
 
+static bool has_no_device(void *ctx)
+{
+	return false;
+}
+
+static void init_handover(struct volume *vol, const struct volume_config *cfg,
+			  const struct volume_ops *ops, void *ctx)
+{
+	const struct opener_rules rules = opener_rules(cfg->opener);
+	const struct handover_hooks hooks = {.is_pinned = ops->is_pinned ?: has_no_device,
+					     .has_device = ops->has_device ?: has_no_device,
+					     .ctx = ctx};
+
+	vol->stands_by = rules.start == START_AS_STANDBY && !cfg->snapshot;
+	vol->blk.history.volume = cfg->uuid;
+	handover_init(&vol->handover, &vol->blk, &hooks, rules.may_vacate);
+	vol->blk.history.is_known = cfg->snapshot; /* nobody writes to it */
+}
+
 int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
 		const struct volume_ops *ops, void *ctx)
 {
@@ -271,7 +291,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 		hub_init(vol->hub, loop, cfg->conf, false);
 	if (err)
 		return volume_fail(vol, err, "request buffers", NULL);
-	vol->handover.blk = &vol->blk;
+	init_handover(vol, cfg, ops, ctx);
 	vol->cipher = cfg->key ? cipher_new(cfg->key) : NULL;
 	if (cfg->key && !vol->cipher)
 		return volume_fail(vol, -EOPNOTSUPP, "encryption",
@@ -292,8 +312,11 @@ void volume_halt(struct volume *vol, bool releases)
 		list_remove(&vol->member.reader_link);
 	reader_close(vol->snapshot);
 	vol->snapshot = NULL;
-	if (vol->co && releases && !co_is_fenced(vol->co)) {
-		co_close(vol->co, volume_now(vol));
+	if (vol->co && !co_is_fenced(vol->co)) {
+		if (releases)
+			co_close(vol->co, volume_now(vol));
+		if (vol->is_parked)
+			co_pause(vol->co);
 		net_flush(vol->net);
 	}
 	volume_free_coordinator(vol);
@@ -381,7 +404,7 @@ static uint64_t run_request_queue(struct volume *vol)
 	if (vol->phase_changed)
 		request_queue_set_serving(&vol->queue, volume_now(vol),
 					  volume_is_serving(vol) || co_is_fenced(vol->co) ||
-						  vol->cfg->stands_by);
+						  vol->stands_by);
 	vol->phase_changed = false;
 	request_queue_run(&vol->queue, volume_now(vol));
 	if (vol->queue.failing && !failing)
@@ -422,7 +445,7 @@ uint64_t volume_send(struct volume *vol)
 	if (!vol->snapshot) {
 		deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
 		deadline = min_u64(deadline, rename_admin(vol));
-		record_watch_set_rest(vol->records, co_is_resting(vol->co), vol->cfg->stands_by);
+		record_watch_set_rest(vol->records, co_is_resting(vol->co), vol->stands_by);
 	}
 	blk_end_turn(&vol->blk);
 	if (vol->hub == &vol->own_hub)

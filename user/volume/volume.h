@@ -5,7 +5,7 @@
  *
  *   volume          startup, shutdown, and the steps of a loop iteration
  *   stop            waits for lagging replicas before the volume closes
- *   plan            the volume's metadata
+ *   plan            the volume's metadata; opener: the ways to open it
  *   request_queue   fails requests that wait too long for a quorum
  *   hub             the network that the volumes of a loop share; lane: what arrives there
  *   transport       messages between the coordinator and the nodes
@@ -30,6 +30,7 @@
 #include "volume/handover.h"
 #include "volume/hub.h"
 #include "volume/node_address.h"
+#include "volume/opener.h"
 #include "volume/request_queue.h"
 #include "sys/config/config.h"
 #include "engine/coordinator/closing.h"
@@ -60,12 +61,13 @@ struct volume_config {
 	/* NULL = it has one of its own, whose turn is part of volume_receive and volume_send. */
 	struct hub *hub;
 	struct loop_task *task; /* runs its steps; NULL = they run in every turn */
-	const char *volume;	/* name */
-	struct xbd_uuid uuid;	/* of the volume */
-	uint64_t size;		/* bytes, multiple of XBD_BLOCK_SIZE */
-	uint32_t sector_size;	/* see base/sector.h */
-	uint32_t padding;	/* likewise; `size` includes it */
-	uint32_t shard_blocks;	/* as in struct co_config */
+	enum volume_opener opener;
+	const char *volume;    /* name */
+	struct xbd_uuid uuid;  /* of the volume */
+	uint64_t size;	       /* bytes, multiple of XBD_BLOCK_SIZE */
+	uint32_t sector_size;  /* see base/sector.h */
+	uint32_t padding;      /* likewise; `size` includes it */
+	uint32_t shard_blocks; /* as in struct co_config */
 	const struct volume_node *nodes;
 	uint32_t nnodes;		      /* 1..CO_NODES_MAX */
 	const struct co_shard_config *shards; /* node[]: index into nodes, XBD_SLOT_NONE = none */
@@ -73,38 +75,26 @@ struct volume_config {
 	const struct view_plan *snapshot; /* it is read instead of the volume, without shards */
 	const char *program;		  /* the name of its user, unless that is an export */
 	bool read_only;
-	bool is_clone;		      /* it is not served before its book has a head */
-	const struct volume_key *key; /* NULL = none; only volume_open reads it */
-	struct rate_limits limits;    /* when it is opened */
-	uint32_t channels_max;	      /* as in struct blk_config */
-	size_t buffer_bytes;	      /* its mem_bytes */
-	/*
-	 * Open the volume for moves and repairs only: every other user goes first, which ends this
-	 * one by -XBD_EFENCED. Its control socket is of the kind "maintenance".
-	 */
-	bool maintenance;
+	bool is_clone;			   /* it is not served before its book has a head */
+	const struct volume_key *key;	   /* NULL = none; only volume_open reads it */
+	struct rate_limits limits;	   /* when it is opened */
+	uint32_t channels_max;		   /* as in struct blk_config */
+	size_t buffer_bytes;		   /* its mem_bytes */
 	bool only_checks, yields_at_first; /* as in struct co_config */
 	bool receives; /* for `xbd receive`: its unfinished work does not keep this client out */
 	bool is_raw;   /* of an encrypted volume without its key: data is ciphertext */
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
 	bool no_admin;	       /* no control socket */
-	bool stands_by;	       /* its control socket is of the kind "standby" */
-	bool waits;	       /* opens the volume only when it is free */
-	bool only_watches;     /* set by volume_begin_watch */
-	bool is_offered;       /* by the export service: see volume_config_offer */
 	bool standby_named;    /* the record names this host */
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
-	uint32_t silence_ms;   /* as in struct co_standby_config */
 	uint32_t free_epoch;   /* as in co_open_if_free; 0 = it fences any owner */
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
 };
 
-/* To the export service, a volume without named standbys names every host. */
-static inline void volume_config_offer(struct volume_config *cfg)
+static inline bool volume_names_host(const struct volume_config *cfg)
 {
-	cfg->is_offered = true;
-	cfg->standby_named |= !cfg->standby_rank;
+	return cfg->standby_named || (opener_is_on_demand(cfg->opener) && !cfg->standby_rank);
 }
 
 /* Callbacks must not call the volume. A program has only the first two. */
@@ -128,8 +118,10 @@ struct volume_ops {
 
 	/* Only volume_run_standby calls the rest. */
 	/* The volume is served, for the first time or again. */
-	void (*acquired)(void *ctx);
-	/* As in struct handover. */
+	void (*acquired)(void *ctx, const struct handover_verdict *verdict);
+	/* A standby has learned that its writers are old ones. */
+	void (*overwritten)(void *ctx, const struct handover_verdict *verdict);
+	/* As in struct handover_hooks. */
 	bool (*is_pinned)(void *ctx);
 	bool (*has_device)(void *ctx);
 	/* What a standby waits for, and whether that is normal. NULL: it owns the volume. */
@@ -146,6 +138,7 @@ struct volume_standby {
 	bool is_dropped;	     /* a store no longer has the first shard */
 	uint32_t digest;	     /* of the metadata in use */
 	bool reloaded;		     /* because the stores were newer than the metadata */
+	bool announces;		     /* it has just handed over, and reloads the metadata next */
 	bool reported_well;
 	const char *reported;
 	bool has_checked_name;
@@ -158,6 +151,7 @@ struct volume_resume {
 	uint32_t epoch; /* of the first shard: the last one that this process owned */
 	/* What the stores have reported of later epochs. */
 	bool was_used, was_maintained, has_moved;
+	bool may_reopen; /* they have said enough */
 	uint64_t fenced_ns, query_at;
 	uint32_t fenced_shard, fenced_by; /* for the log */
 	uint64_t retired;		  /* by node: it has dropped the first shard */
@@ -243,11 +237,14 @@ struct volume {
 	struct hub *hub, own_hub;
 	struct loop_task *task;
 	struct cipher *cipher; /* NULL = there is no key */
+	bool stands_by;	       /* its control socket is of the kind "standby" */
+	bool is_parked;	       /* see volume_park */
 	struct handover handover;
 	struct volume_standby standby;
 	struct volume_notice {
 		struct lock_holder *notice;
-		bool is_set;
+		bool is_set, is_used;
+		uint64_t used_at; /* when it reports the clients of this standby; 0 = it has none */
 		uint64_t symptoms; /* at the last check */
 		uint64_t check_at, diagnose_at;
 	} notice;
@@ -266,17 +263,14 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 /* Opens the control socket and follows the metadata. Errors as above; it may be repeated. */
 int volume_listen(struct volume *vol);
 void volume_stop_listening(struct volume *vol);
-/* See handover_inherit. */
-bool volume_inherit_writer(struct volume *vol, const uint32_t *epochs, uint32_t n);
 /* Takes the volume over, or waits or stands by as configured. Requests wait until it is served. */
 void volume_start(struct volume *vol);
 /*
  * Watches, as a standby that never takes over, until the owner has closed the volume or has been
- * unresponsive for silence_ms, until too few nodes reply, or for 30 s. It takes no port, socket or
+ * unresponsive for 5 s, until too few nodes reply, or for 30 s. It takes no port, socket or
  * BPF program from another process's export. It needs a hub and a task. NULL = it cannot watch.
  */
-struct volume *volume_begin_watch(struct loop *loop, const struct volume_config *config,
-				  uint32_t silence_ms);
+struct volume *volume_begin_watch(struct loop *loop, const struct volume_config *config);
 /* In each run of the task. False = the watch is over. */
 bool volume_continue_watch(struct volume *vol);
 /* NULL is fine. */
@@ -297,6 +291,12 @@ void volume_begin_stop(struct volume *vol, unsigned timeout_ms);
 void volume_continue_stop(struct volume *vol, bool may_wait);
 uint64_t volume_send_stopping(struct volume *vol);
 void volume_close(struct volume *vol);
+/* Before it stops: clients wait for this host's next process, so other hosts see it in use. */
+void volume_park(struct volume *vol);
+/* A stop would wait for a replica or the book. */
+bool volume_is_catching_up(const struct volume *vol);
+/* Its record has changed: a directory is read now, as etcd reports that by itself. */
+void volume_read_records(struct volume *vol);
 
 /* The steps of a turn, in this order. First, with a hub of its own, messages of nodes. */
 void volume_receive(struct volume *vol);
@@ -334,12 +334,8 @@ bool volume_is_fenced(const struct volume *vol);
 bool volume_is_blind(const struct volume *vol);
 /* It is a standby, and has not begun to take the volume. */
 bool volume_only_watches(const struct volume *vol);
-/* It serves a snapshot, and has found that deleted. */
-bool volume_is_snapshot_deleted(const struct volume *vol);
 /* The last epoch in which this process served the shard. */
 uint32_t volume_served_epoch(const struct volume *vol, uint32_t index);
-/* May another owner have written to the shard after `epoch`, and before this one? */
-bool volume_was_written_after(const struct volume *vol, uint32_t index, uint32_t epoch);
 
 /* False after volume_stop, or if a standby could not continue. */
 static inline bool volume_is_open(const struct volume *vol)

@@ -12,22 +12,22 @@ static void discard_log(void *ctx, bool warning, const struct log_subject *about
 {
 }
 
-struct volume *volume_begin_watch(struct loop *loop, const struct volume_config *config,
-				  uint32_t silence_ms)
+struct volume *volume_begin_watch(struct loop *loop, const struct volume_config *config)
 {
 	static const struct volume_ops ops = {.log = discard_log};
 	struct volume *vol = calloc(1, sizeof(*vol));
 	struct volume_config cfg = *config;
 
 	XBD_ASSERT(cfg.hub && cfg.task);
-	cfg.only_watches = true;
+	cfg.opener = OPEN_WATCH;
 	if (!vol || volume_open(vol, loop, &cfg, &ops, NULL)) {
 		volume_end_watch(vol);
 		return NULL;
 	}
 	vol->standby.since_ns = volume_now(vol);
 	co_stand_by(vol->co, volume_now(vol),
-		    &(struct co_standby_config){.silence_ms = silence_ms, .only_watches = true});
+		    &(struct co_standby_config){.silence_ms = opener_rules(OPEN_WATCH).silence_ms,
+						.only_watches = true});
 	volume_wake(vol);
 	return vol;
 }

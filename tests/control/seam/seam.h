@@ -97,7 +97,8 @@ struct process {
 	struct descriptor *stdio[2];
 	struct buffer output[2]; /* standard output and error */
 	uint64_t paused_at, paused_until;
-	unsigned fuse;	   /* calls of process_step() until on_fuse(); 0 = never */
+	unsigned fuse; /* calls of process_step() until on_fuse(); 0 = never */
+	bool is_root;
 	bool loses_change; /* its next change of the metadata is neither applied nor refused */
 	/* As an older release: its commits need no lock; it dies after so many keys of a rename. */
 	bool ignores_locks;

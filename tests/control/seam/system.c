@@ -240,7 +240,7 @@ STUB(int, foreign_set_socket_access, 0, const char *path, gid_t group, mode_t mo
 STUB(int, RAND_bytes, getrandom(bytes, (size_t)len, 0) > 0, unsigned char *bytes, int len)
 STUB(int, RAND_priv_bytes, RAND_bytes(bytes, len), unsigned char *bytes, int len)
 STUB(pid_t, getpid, self->pid, void)
-STUB(uid_t, geteuid, 1000, void)
+STUB(uid_t, geteuid, self->is_root ? 0 : 1000, void)
 STUB(uid_t, getuid, 1000, void)
 STUB(int, cli_start_notifier, 0, struct cli *c, struct child *notifier)
 STUB(struct passwd *, getpwuid, NULL, uid_t uid)

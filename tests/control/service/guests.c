@@ -14,7 +14,8 @@ static const uint64_t offsets[BLOCKS] = {0, 900u << 10, 128u << 20};
 struct attempt {
 	struct attempt *next;
 	const struct guest *guest;
-	const struct model_write *write;
+	struct model_write *write;
+	uint64_t replied_at; /* also with an error */
 };
 
 static PER_SEED struct guest *guests;
@@ -68,7 +69,10 @@ static bool may_be_refused(const struct guest *g)
 	}
 	return !g->volume || g->is_remote || g->is_excused || sim.disturbed_until > begin ||
 	       operator_revoked_at(g->volume) > begin || is_name_held(g) ||
-	       operator_may_have(DO_rollback, g->volume, begin);
+	       operator_may_have(DO_rollback, g->volume, begin) ||
+	       operator_may_have(DO_create, g->volume, begin) ||
+	       operator_may_have(DO_clone, g->volume, begin) ||
+	       operator_may_have(DO_delete, g->volume, begin);
 }
 
 static bool connect_guest(struct guest *g)
@@ -107,10 +111,24 @@ static bool is_rival(const struct attempt *a, const struct guest *g)
 	return a->guest->volume == g->volume && a->guest->host != g->host;
 }
 
+/* If another host has outrun a write that waits, all clients of this host are fenced. */
+static uint64_t find_first_risk(const struct guest *g)
+{
+	uint64_t since = g->began_at;
+
+	for (const struct attempt *a = attempts; a; a = a->next)
+		if (a->guest->volume == g->volume && a->guest->host == g->host &&
+		    a->write->span.begin < since && a->replied_at >= g->began_at)
+			since = a->write->span.begin;
+	return since;
+}
+
 static bool may_be_fenced(const struct guest *g)
 {
+	const uint64_t since = find_first_risk(g);
+
 	for (const struct attempt *a = attempts; a; a = a->next)
-		if (is_rival(a, g) && a->write->span.end >= g->began_at)
+		if (is_rival(a, g) && a->write->span.end >= since)
 			return true;
 	return operator_may_have(DO_rollback, g->volume, g->began_at);
 }
@@ -138,8 +156,9 @@ static bool may_lose_snapshot(const struct guest *g)
 
 static void check_failure(const struct guest *g, enum link_result result, uint64_t begin)
 {
-	bool was_slow = world.now - begin >= PARKING_NS && systemd_stopped_at(g->host) &&
-			systemd_stopped_at(g->host) + FINISH_NS > begin;
+	bool was_slow =
+		systemd_stopped_at(g->host) && systemd_stopped_at(g->host) + FINISH_NS > begin &&
+		(world.now - begin >= PARKING_NS || g->slow_until >= systemd_stopped_at(g->host));
 
 	if (g->is_remote || !g->volume || (result == LINK_BROKEN && (g->is_excused || was_slow)) ||
 	    operator_may_have(DO_delete, g->volume, g->connection.begin))
@@ -170,24 +189,29 @@ static void check_read(const struct guest *g, unsigned block, uint64_t begin, ui
 			  block, g->name, value);
 }
 
-static struct model_write *add_attempt(struct guest *g, unsigned block)
+static struct attempt *add_attempt(struct guest *g, unsigned block)
 {
 	struct model_write *w = model_add_write(g->volume, NULL);
-	const struct attempt a = {.next = attempts, .guest = g, .write = w};
+	const struct attempt a = {.next = attempts, .guest = g, .write = w, .replied_at = NEVER};
 
 	attempts = memcpy(malloc(sizeof(a)), &a, sizeof(a));
 	w->block = block;
 	w->value = ++last_value;
-	return w;
+	return attempts;
 }
 
 static enum link_result make_request(struct guest *g, unsigned block, bool writes)
 {
-	struct model_write *w = writes && g->volume ? add_attempt(g, block) : NULL;
+	struct attempt *a = writes && g->volume ? add_attempt(g, block) : NULL;
+	struct model_write *w = a ? a->write : NULL;
 	uint64_t begin = g->waits_since = world.now, value = w ? w->value : 0;
 	enum link_result result = link_transfer(&g->link, w, offsets[block], &value);
 
 	g->waits_since = 0;
+	if (world.now - begin >= PARKING_NS)
+		g->slow_until = world.now;
+	if (a)
+		a->replied_at = world.now;
 	trace("guest: %s block %u of %s, value %lu: result %d", w ? "write" : "read", block,
 	      g->name, value, result);
 	if (result) {
@@ -275,12 +299,25 @@ void guests_note_crash(void)
 	g->is_excused |= link_is_broken(&g->link);
 }
 
+/* While a service restarts, the stores know of its clients only until another host opens it. */
+static bool may_be_unknown(const struct guest *g, const struct command *c)
+{
+	if (systemd_supervisor(g->host) && systemd_changed_at(g->host) + NOTICE_NS < c->span.begin)
+		return false;
+	FOR_GUESTS(other)
+	if (other->volume == g->volume && other->host != g->host &&
+	    (other->link.fd || other->connection.end > g->served_at))
+		return true;
+	return false;
+}
+
 void guests_check_unused(struct command *c)
 {
 	FOR_GUESTS(g)
 	if (g->volume == c->volume && g->link.fd && !g->is_remote && !g->is_excused &&
 	    !find_snapshot_name(g) && g->served_at && g->served_at < c->span.begin &&
-	    !link_is_broken(&g->link) && sim.disturbed_until + SETTLE_NS < c->span.begin)
+	    !link_is_broken(&g->link) && !may_be_unknown(g, c) &&
+	    sim.disturbed_until + SETTLE_NS < c->span.begin)
 		violation("used-volume", "xbd %s has succeeded beside process %d", c->line,
 			  g->process->pid);
 }
@@ -293,9 +330,12 @@ static int check_status(void *guest)
 
 	command_await(c);
 	count_event("waits");
-	if (g->waits_since == since && !strcmp(get_text(command_json(c), "health"), "healthy"))
-		violation("healthy-but-waits", "process %d has waited for %s for %.0f s",
-			  g->process->pid, g->name, (double)(world.now - since) / NS_S);
+	task_sleep(NS_S); /* the cause may just have ended */
+	if (g->waits_since == since && systemd_changed_at(g->host) + NOTICE_NS < c->span.begin &&
+	    !strcmp(get_text(command_json(c), "health"), "healthy"))
+		violation("healthy-but-waits", "process %d on %s has waited for %s for %.0f s",
+			  g->process->pid, world.machine[g->host].name, g->name,
+			  (double)(world.now - since) / NS_S);
 	return 0;
 }
 
@@ -309,6 +349,16 @@ void guests_check_status(void)
 	}
 }
 
+static void report_hang(const struct guest *g)
+{
+	struct command *c = command_start(g->host, "status");
+
+	command_await(c);
+	violation("client-hangs", "process %d on %s: %s; %s", g->process->pid,
+		  world.machine[g->host].name, g->name,
+		  json_dumps(json_object_get(command_json(c), "warnings"), 0));
+}
+
 void guests_dismiss(void)
 {
 	FOR_GUESTS(g)
@@ -319,7 +369,7 @@ void guests_dismiss(void)
 	}
 	FOR_GUESTS(g)
 	if (!process_await(g->process, FINISH_NS))
-		violation("client-hangs", "process %d: %s", g->process->pid, g->name);
+		report_hang(g);
 }
 
 unsigned guests_count(void)

@@ -17,6 +17,8 @@ void systemd_stop(unsigned host);
 struct process *systemd_supervisor(unsigned host);
 struct process *systemd_worker(unsigned host, unsigned n);
 /* When it last began to stop; 0 = never. */
+/* When its service last started, or began to stop or to stall. */
+uint64_t systemd_changed_at(unsigned host);
 uint64_t systemd_stopped_at(unsigned host);
 
 /* link.c: a client's connection. The calls block the process that makes them. */
@@ -50,8 +52,9 @@ struct guest {
 	uint64_t began_at;	     /* its first handshake */
 	uint64_t served_at;	     /* the end of the first request on this connection; 0 = none */
 	uint64_t wrote_at;	     /* ... and of its first write on any */
-	uint64_t waits_since;	     /* 0 = it does not wait */
-	uint64_t reported_since;     /* the last wait for which the status was checked */
+	uint64_t slow_until;	 /* the reply to its last request that has outlasted a parking */
+	uint64_t waits_since;	 /* 0 = it does not wait */
+	uint64_t reported_since; /* the last wait for which the status was checked */
 	bool is_remote, only_reads, is_excused, must_leave;
 };
 

@@ -9,7 +9,7 @@
 
 static PER_SEED struct unit {
 	struct process *manager, *supervisor;
-	uint64_t stopped_at, gap_ns;
+	uint64_t started_at, stopped_at, crashed_at, gap_ns;
 	bool is_signalled, is_wanted;
 } units[MACHINES];
 
@@ -34,8 +34,10 @@ static void begin_stop(struct unit *u)
 
 void on_worker_exit(struct process *p)
 {
-	if (p->result < 0)
-		guests_note_crash();
+	if (p->result >= 0)
+		return;
+	units[p->machine].crashed_at = world.now;
+	guests_note_crash();
 }
 
 static void note_exit(struct process *p)
@@ -43,7 +45,8 @@ static void note_exit(struct process *p)
 	p->command->span.end = world.now;
 	if (p->result < 0)
 		guests_note_crash();
-	else if (p->result && !units[p->machine].is_signalled)
+	else if (p->result && !units[p->machine].is_signalled &&
+		 units[p->machine].crashed_at + NS_S < world.now)
 		violation("service-exited", "%s", command_errors(p->command));
 	begin_stop(&units[p->machine]);
 }
@@ -57,6 +60,7 @@ static void run_once(struct unit *u)
 	u->supervisor->on_exit = note_exit;
 	u->supervisor->blocks_signals = true; /* systemd waits until it is ready */
 	u->is_signalled = false;
+	u->started_at = world.now;
 	while (!u->is_signalled)
 		task_wait(NEVER);
 	while (!u->supervisor->has_ended || process_find_child(u->supervisor, 0)) {
@@ -112,6 +116,17 @@ struct process *systemd_supervisor(unsigned host)
 struct process *systemd_worker(unsigned host, unsigned n)
 {
 	return units[host].supervisor ? process_find_child(units[host].supervisor, n) : NULL;
+}
+
+uint64_t systemd_changed_at(unsigned host)
+{
+	const struct unit *u = &units[host];
+	uint64_t at = max_u64(max_u64(u->started_at, u->stopped_at), u->supervisor->paused_at);
+	const struct process *worker;
+
+	for (unsigned n = 0; (worker = systemd_worker(host, n)); n++)
+		at = max_u64(at, worker->paused_at);
+	return at;
 }
 
 uint64_t systemd_stopped_at(unsigned host)

@@ -53,6 +53,15 @@ void line_read(struct line *l)
 	free(file);
 }
 
+bool line_read_volume(const char *path, struct xbd_uuid *volume)
+{
+	char text[XBD_UUID_TEXT], *file = foreign_read(path, FILE_BYTES_MAX);
+	bool is_found = file && sscanf(file, "%36s", text) == 1 && !xbd_uuid_parse(text, volume);
+
+	free(file);
+	return is_found;
+}
+
 int line_write(const struct line *l)
 {
 	char text[XBD_UUID_TEXT];

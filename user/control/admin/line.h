@@ -66,6 +66,8 @@ enum line_kind { LINE_EXPORT, LINE_PROGRAM };
 int line_path(char *buf, size_t size, const char *run_dir, enum line_kind kind, const char *volume);
 /* path and volume are set. id stays 0 if there is no file for this volume. */
 void line_read(struct line *l);
+/* False: there is no such file. */
+bool line_read_volume(const char *path, struct xbd_uuid *volume);
 /* 0 or negative errno. */
 int line_write(const struct line *l);
 /* Was it an export of this host that owned `epoch`? path and volume are set. */

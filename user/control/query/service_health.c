@@ -185,6 +185,8 @@ static enum verdict check_service(struct check *c)
 	if (!has_gone(q.err)) /* without the socket, run_dir has a finding of its own */
 		return access(path, F_OK) ? SERVICE_IS_FINE
 					  : CONCLUDE(c, SERVICE_IS_UNKNOWN, "%s", q.why);
+	if (check_workers(c) == SERVICE_HANGS) /* a supervisor that stops waits for it */
+		return SERVICE_HANGS;
 	if (are_sockets_held(c->conf))
 		return CONCLUDE(c, SERVICE_IS_AWAITED,
 				"its export service has stopped and has not started again, so "

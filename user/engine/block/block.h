@@ -24,6 +24,7 @@
 #include "base/latency.h"
 #include "engine/block/counters.h"
 #include "engine/block/pool.h"
+#include "engine/block/writer.h"
 
 struct blk;
 struct blk_channel;
@@ -131,7 +132,9 @@ struct blk_channel {
 	uint32_t outstanding; /* parts that are issued and not complete */
 	bool is_pending;      /* set by a front end after opening: its peer is no client yet */
 	bool fenced;	      /* the client is an old writer or has left: all requests fail */
-	bool wrote;	      /* read-only for the front end */
+	bool wrote;	      /* read-only for the front end, as is the next */
+	/* Of a writer that awaits its verdict. NULL: it has written through this process. */
+	struct writer_record *writer;
 	/* Set after opening: the client can change its memory at any time, so data is never checked
 	 * there. */
 	bool shares_memory;
@@ -189,9 +192,11 @@ void blk_channel_set_remote(struct blk_channel *ch, const struct blk_machine *ma
 uint64_t blk_channel_resize(struct blk_channel *ch);
 /* The client may have left: probe it now if it has held requests. */
 void blk_channel_recheck(struct blk_channel *ch);
-/* The client has written through an earlier process. is_old: and another host has written since.
- * Before any request of the channel has run; if the block layer is holding, again afterwards. */
-void blk_channel_adopt_writer(struct blk_channel *ch, bool is_old);
+/*
+ * The client has written before this connection, or through an earlier process. The record is
+ * copied, and judged as soon as this host owns the volume. Before any of its held requests resumes.
+ */
+void blk_channel_adopt_writer(struct blk_channel *ch, const struct writer_record *r);
 /* Requires that no part is outstanding, or that the volume is stopped. Idempotent. */
 void blk_channel_close(struct blk_channel *ch);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Channels, their queues of requests, and the block layer's share of a loop iteration. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "base/guard.h"
 #include "base/minmax.h"
@@ -109,6 +110,8 @@ void blk_channel_close(struct blk_channel *ch)
 	for (size_t i = 0; i < sizeof(links) / sizeof(links[0]); i++)
 		if (list_is_linked(links[i]))
 			list_remove(links[i]);
+	free(ch->writer);
+	ch->writer = NULL;
 }
 
 int blk_check(const struct blk_channel *ch, const struct blk_request *req)

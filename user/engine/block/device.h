@@ -54,6 +54,7 @@ struct blk {
 	struct blk_config cfg;
 	struct blk_pool pool;
 	struct list channels, ready, paths;
+	struct writer_history history; /* set by the volume */
 	struct blk_turns turns;
 	struct blk_limiter limiter;
 	struct list run;	    /* consecutive writes that are to be merged */
@@ -114,5 +115,7 @@ void blk_mark_writers(struct blk *b);
 void blk_mark_all_writers(struct blk *b);
 /* All requests of channels that have written fail from now on. Returns the number of channels. */
 unsigned blk_fence_writers(struct blk *b);
+/* The same for old writers only, once the history is known. own: for channels without a record. */
+unsigned blk_judge_writers(struct blk *b, const struct writer_record *own);
 
 #endif

@@ -7,6 +7,7 @@
  * H2_PRESENT  Its client has given up, resubmitted it to the other host and written on since.
  */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "base/error.h"
 #include "base/guard.h"
@@ -129,10 +130,17 @@ bool blk_is_holding(const struct blk *b)
 	return b->holds;
 }
 
-void blk_channel_adopt_writer(struct blk_channel *ch, bool is_old)
+void blk_channel_adopt_writer(struct blk_channel *ch, const struct writer_record *r)
 {
+	struct writer_record *copy = writer_copy(r);
+	enum writer_verdict verdict = writer_judge(copy, &ch->blk->history);
+
 	ch->wrote = true;
-	ch->fenced |= is_old;
+	ch->fenced |= verdict == WRITER_OLD;
+	free(ch->writer);
+	ch->writer = verdict == WRITER_UNDECIDED ? copy : NULL;
+	if (!ch->writer)
+		free(copy);
 }
 
 void blk_resume(struct blk *b)
@@ -183,16 +191,35 @@ void blk_mark_writers(struct blk *b)
 	}
 }
 
+/* Returns whether it was not fenced before. */
+static bool fence_writer(struct blk_channel *ch)
+{
+	if (!ch->wrote || ch->fenced || !XBD_RULE(H1_WRITERS))
+		return false;
+	ch->fenced = true;
+	blk_channel_recheck(ch);
+	return true;
+}
+
 unsigned blk_fence_writers(struct blk *b)
 {
 	unsigned n = 0;
 
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		n += fence_writer(ch);
+	return n;
+}
+
+unsigned blk_judge_writers(struct blk *b, const struct writer_record *own)
+{
+	unsigned n = 0;
+
+	XBD_ASSERT(b->history.is_known);
 	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
-		if (!ch->wrote || ch->fenced || !XBD_RULE(H1_WRITERS))
-			continue;
-		ch->fenced = true;
-		blk_channel_recheck(ch);
-		n++;
+		if (writer_judge(ch->writer ?: own, &b->history) == WRITER_OLD)
+			n += fence_writer(ch);
+		free(ch->writer);
+		ch->writer = NULL;
 	}
 	return n;
 }

@@ -2,6 +2,7 @@
 #include "engine/coordinator/closing.h"
 
 #include "engine/coordinator/history.h"
+#include "engine/coordinator/liveness/rest.h"
 #include "engine/coordinator/liveness/silence.h"
 #include "engine/coordinator/standby/watch.h"
 #include "engine/coordinator/state/awake.h"
@@ -98,6 +99,18 @@ static struct backlog measure_backlog(const struct co *co, bool is_book_busy)
 		b.steps += is_book_busy || co->operations.used || co->waiting.first ||
 			   co->done.first || co_is_syncing_cuts(co);
 	return b;
+}
+
+bool co_has_backlog(const struct co *co, bool is_book_busy)
+{
+	return measure_backlog(co, is_book_busy).steps;
+}
+
+void co_pause(struct co *co)
+{
+	for (uint32_t i = 0; i < co->cfg.nshards; i++)
+		if (co->shards[i].phase != CO_DEAD)
+			co_rest_announce(&co->shards[i]);
 }
 
 void co_closing_begin(struct co_closing *c, struct co *co, uint64_t now_ns, uint64_t timeout_ns)

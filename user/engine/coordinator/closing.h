@@ -30,10 +30,17 @@ struct co_closing {
 	bool has_changed;	   /* in this window */
 };
 
+/* Would co_closing_step wait for more than the probe of a replica that is marked down? */
+bool co_has_backlog(const struct co *co, bool is_book_busy);
 /* Clients submit nothing from now on. Stops flattening, which the next owner resumes. */
 void co_closing_begin(struct co_closing *c, struct co *co, uint64_t now_ns, uint64_t timeout_ns);
 /* At once, and then after each co_tick, at least every CO_CLOSING_POLL_NS. */
 enum co_closing_state co_closing_step(struct co_closing *c, struct co *co, uint64_t now_ns,
 				      bool is_book_busy);
+/*
+ * After co_close or in its place, if clients wait for this host's next process. The stores then
+ * report an idle owner: the volume stays in use for a while, but no opening waits for a lease.
+ */
+void co_pause(struct co *co);
 
 #endif

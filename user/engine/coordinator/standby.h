@@ -46,6 +46,8 @@ bool co_has_begun_opening(const struct co *co);
 void co_standby_set_wanted(struct co *co, bool wanted);
 /* A store has data that is newer than `epochs`. Stores are queried only while wrote_in is set. */
 bool co_standby_is_overwritten(const struct co *co);
+/* Some of `epochs` were raised, so what the stores have reported of them is void. */
+void co_standby_check_again(struct co *co);
 
 /* X(NAME, word, text) */
 #define CO_STANDBY_STATES(X)                                                                       \

@@ -8,8 +8,6 @@
 #include "base/json_items.h"
 #include "base/json_text.h"
 
-#define NOTICE_PREFIX "notice-"
-
 /* An export that serves no I/O publishes a notice itself. */
 bool finding_is_host_only(const struct finding *f)
 {

@@ -9,6 +9,8 @@
 #include "engine/health/diagnose.h"
 
 #define NOTIFIER_LOCK_PREFIX "notifier-"
+#define NOTICE_PREFIX	     "notice-"
+#define NOTICE_USED	     "used"
 
 /* Whether a finding about a daemon or its host is one that other hosts cannot make. */
 bool finding_is_host_only(const struct finding *f);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "control/meta/clients.h"
 #include "serve/export/private.h"
@@ -15,8 +16,10 @@
 #include "sys/io/log.h"
 #include "sys/io/patience.h"
 
-#define PARKED_MS  100u /* for lagging replicas, while clients wait for the next worker */
-#define UNFINISHED "stopped with requests unfinished"
+/* For lagging replicas. The service serves on while one catches up: closing answers nobody. */
+#define ON_DEMAND_MS 300u
+#define PARKED_MS    100u /* ... while clients wait for the next worker */
+#define UNFINISHED   "stopped with requests unfinished"
 
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
 	&nbd_frontend, &vhost_frontend, &ublk_frontend, &nvme_frontend};
@@ -28,7 +31,7 @@ static int create_frontends(struct export *x)
 	int err = 0;
 
 	x->frontend_args = (struct frontend_args){
-		.conf = volume->maintenance ? NULL : volume->conf,
+		.conf = volume->opener == OPEN_MAINTENANCE ? NULL : volume->conf,
 		.volume = volume->volume,
 		.name = x->args->export_name ? x->args->export_name : volume->volume,
 		.loop = &x->worker->daemon.loop,
@@ -68,6 +71,7 @@ static void accept_clients(struct export *x)
 	FOR_FRONTENDS (f, x)
 		if (f->ops->accept)
 			f->ops->accept(f->state, uri, sizeof(uri));
+	loop_task_wake(x->args->admits);
 	if (x->args->parcels)
 		export_adopt_parcels(x);
 	else if (x->worker->cfg.is_for_many)
@@ -77,7 +81,7 @@ static void accept_clients(struct export *x)
 	loop_task_wake(&x->worker->report);
 }
 
-static void handle_acquired(void *ctx)
+static void handle_acquired(void *ctx, const struct handover_verdict *verdict)
 {
 	struct export *x = ctx;
 
@@ -87,7 +91,7 @@ static void handle_acquired(void *ctx)
 	FOR_FRONTENDS (f, x)
 		if (f->ops->acquired)
 			f->ops->acquired(f->state);
-	export_resume_device(x);
+	export_resume_device(x, verdict);
 }
 
 static void log_line(void *ctx, bool warning, const struct log_subject *about, const char *text)
@@ -103,13 +107,6 @@ static void log_line(void *ctx, bool warning, const struct log_subject *about, c
 	log_select(before);
 }
 
-static void report_wait(void *ctx, bool well, const char *text)
-{
-	struct export *x = ctx;
-
-	export_report_wait(x->worker, &x->waiting, well, text);
-}
-
 static const struct volume_ops volume_callbacks = {
 	.log = log_line,
 	.owned = export_own_epoch,
@@ -119,9 +116,10 @@ static const struct volume_ops volume_callbacks = {
 	.is_stalled = export_is_stalled,
 	.control = export_control_frontend,
 	.acquired = handle_acquired,
+	.overwritten = export_fence_device,
 	.is_pinned = export_is_mapped,
 	.has_device = export_has_device,
-	.waiting = report_wait,
+	.waiting = export_note_wait,
 };
 
 static bool has_work(struct export *x)
@@ -156,7 +154,7 @@ static void note_error(struct export *x, int err, const char *why)
 /* Returns when it is due again. */
 static uint64_t follow_device(struct export *x)
 {
-	if (x->err || !x->vol.co || x->args->volume.maintenance)
+	if (x->err || !x->vol.co || x->args->volume.opener == OPEN_MAINTENANCE)
 		return UINT64_MAX;
 	return export_follow_device(x);
 }
@@ -198,22 +196,27 @@ static void begin_sync(struct export *x)
 		begin_close(x);
 }
 
-/* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
-static bool is_stop_awaited(struct export *x)
+static unsigned choose_stop_ms(struct export *x)
 {
-	return x->err || x->args->volume.maintenance || x->worker->is_exit_awaited ||
-	       export_has_clients(x);
+	if (x->parking == PARKING_DONE)
+		return PARKED_MS;
+	if (GUARD(SERVICE_CLOSES_AT_ONCE, x->args->parcels != NULL))
+		return ON_DEMAND_MS;
+	/* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
+	if (x->err || x->args->volume.opener == OPEN_MAINTENANCE || x->worker->is_exit_awaited ||
+	    export_has_clients(x))
+		return VOLUME_STOP_AWAITED_MS;
+	return VOLUME_STOP_MS;
 }
 
 static void begin_stop(struct export *x)
 {
-	x->stop_ms = is_stop_awaited(x) ? VOLUME_STOP_AWAITED_MS : VOLUME_STOP_MS;
-	x->stop_ms = x->has_parked ? PARKED_MS : x->stop_ms;
-	x->park_until_ns = 0;
+	x->stop_ms = choose_stop_ms(x);
 	x->was_fenced = volume_is_fenced(&x->vol);
 	blk_set_limits(&x->vol.blk, &(struct rate_limits){0}); /* they would outlast the stop */
 	if (x->accepts && volume_is_open(&x->vol) && !x->was_fenced) {
-		x->due_ns = now_of(x) + (x->has_parked ? PARKED_MS : EXPORT_STOP_MS) * NS_MS;
+		x->due_ns = now_of(x) +
+			    (x->parking == PARKING_DONE ? PARKED_MS : EXPORT_STOP_MS) * NS_MS;
 		enter_phase(x, EXPORT_DRAINING);
 	} else {
 		begin_sync(x);
@@ -245,6 +248,7 @@ static int open_parts(struct export *x)
 	err = volume_open(&x->vol, &x->worker->daemon.loop, &cfg, &volume_callbacks, x);
 	if (err)
 		log_warn("%s", x->vol.why);
+	x->vol.blk.history.line = &x->line.id;
 	return err;
 }
 
@@ -259,7 +263,7 @@ static int open_sockets(struct export *x)
 		err = may_retry ? -EAGAIN : err;
 	if (err && err != -EAGAIN)
 		log_warn("%s", x->vol.why);
-	if (err || x->args->volume.maintenance)
+	if (err || x->args->volume.opener == OPEN_MAINTENANCE)
 		return err;
 	err = listen_for_clients(x);
 	if (err) /* no command may reach a volume that has not started */
@@ -292,15 +296,15 @@ static void try_to_start(struct export *x)
 		fail_start(x, err);
 		return;
 	}
-	if (!cfg->maintenance) {
-		export_adopt_device(x, x->args->parcels && export_inherit_parcels(x));
+	if (cfg->opener != OPEN_MAINTENANCE) {
+		export_adopt_device(x, x->args->parcels && export_has_parked_device(x));
 		export_adopt_writers(x);
 	}
-	volume_start(&x->vol);
-	if (cfg->stands_by)
+	if (x->vol.stands_by) /* first, so that the opening knows the records of parked writers */
 		accept_clients(x);
+	volume_start(&x->vol);
 	if (cfg->snapshot)
-		handle_acquired(x);
+		handle_acquired(x, &(struct handover_verdict){0});
 	lock_memory(x->worker);
 	enter_phase(x, EXPORT_SERVING);
 }
@@ -344,13 +348,15 @@ static void continue_parking(struct export *x)
 
 	if (!is_quiet && now_of(x) < x->park_until_ns && !x->worker->daemon.hurry) {
 		send_and_wait(x, x->park_until_ns);
-	} else if (!is_quiet && x->may_stay) {
-		x->park_until_ns = 0;
+	} else if (!is_quiet && x->parking == PARKING_TRIES) {
+		x->parking = PARKING_NONE;
+		loop_task_wake(x->args->admits);
 		(void)export_pause(x, false);
 		send_and_wait(x, 0);
 	} else {
 		export_park(x, is_quiet);
-		x->has_parked = x->is_stopping = true;
+		x->parking = PARKING_DONE;
+		x->is_stopping = true;
 		begin_stop(x);
 	}
 }
@@ -360,8 +366,9 @@ static void serve_clients(struct export *x)
 	int err;
 
 	move_requests(x);
+	export_follow_epochs(x); /* the volume may be handed over in this iteration */
 	err = x->vol.snapshot ? 0 : volume_run_standby(&x->vol);
-	if (!err && x->park_until_ns) {
+	if (!err && x->parking) {
 		continue_parking(x);
 		return;
 	}
@@ -396,7 +403,7 @@ static void sync_replicas(struct export *x)
 {
 	volume_step(&x->vol);
 	(void)follow_device(x); /* a resync can begin an epoch, which the next export must know */
-	volume_continue_stop(&x->vol, !x->is_unfinished && !x->hurries && !x->worker->daemon.hurry);
+	volume_continue_stop(&x->vol, !x->is_unfinished && !x->worker->daemon.hurry);
 	if (volume_is_open(&x->vol))
 		loop_task_wake_at(x->vol.task, volume_send_stopping(&x->vol));
 	else
@@ -414,7 +421,7 @@ static bool close_export(struct export *x)
 	FOR_FRONTENDS (f, x)
 		free(f->state);
 	note_error(x, x->was_fenced ? -XBD_EFENCED : 0, xbd_strerror(-XBD_EFENCED));
-	report_wait(x, true, NULL);
+	export_report_wait(x->worker, &x->waiting, true, NULL);
 	export_prune_writers(x);
 	if (x->line.id)
 		export_leave_device(x, x->err == -XBD_EFENCED || x->err == -EIDRM);

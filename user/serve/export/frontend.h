@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "engine/block/block.h"
+#include "serve/frontend/admission.h"
 #include "sys/config/config.h"
 #include "sys/io/log.h"
 #include "sys/io/loop_call.h"
@@ -54,13 +55,14 @@ struct frontend_ops {
 	/* As in nbd/parking.h. Without the other three, it cannot be resumed, and is drained. */
 	bool (*pause)(void *state, bool is_paused);
 	void (*park)(void *state, struct parcel *p, json_t *entries);
-	void (*adopt)(void *state, struct parcel *p, const json_t *entry, bool is_known);
+	void (*adopt)(void *state, struct parcel *p, const json_t *entry,
+		      const struct writer_record *parked);
 	const char *protocol; /* of its entries */
 	/*
 	 * Ends the portal's connections that `grants` lacks, and lists the others: see admission.h.
 	 * False: a request of an ended one is still in flight. May be NULL.
 	 */
-	bool (*apply_grants)(void *state, const json_t *grants, json_t *paths);
+	bool (*apply_grants)(void *state, const struct grants *grants, json_t *paths);
 	/* After `disconnect`, unless `accept` was never called. */
 	void (*destroy)(void *state);
 	unsigned (*count_clients)(const void *state);

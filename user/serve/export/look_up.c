@@ -4,18 +4,22 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
+#include "control/admin/line.h"
 #include "control/meta/holder.h"
 #include "control/meta/snapshot.h"
 #include "control/query/clients.h"
 #include "control/query/look_up.h"
+#include "control/query/revision.h"
 #include "control/query/service.h"
 #include "serve/device/device.h"
 #include "serve/export/root_request.h"
 
-#define ETCD_QUICK_MS	 200u /* then a client that waits gets the cached copy */
-#define NODES_QUICK_MS	 60u
-#define KEY_REQUESTS_MAX 2u
+#define ETCD_QUICK_MS	  200u /* then a client that waits gets the cached copy */
+#define NODES_QUICK_MS	  60u
+#define KEY_REQUESTS_MAX  2u
+#define KEY_REQUEST_EVERY 30u /* attempts, while clients wait */
 
 /* Only the loop's thread may log. */
 static void keep_note(void *ctx, const char *text)
@@ -38,8 +42,20 @@ static bool is_worth_waiting(const struct look_up *l)
 	return !l->opening.is_refused && !(l->err == -XBD_ENOTFOUND && l->needs_record);
 }
 
+static int load_plan(struct look_up *l)
+{
+	return l->only_identifies ? volume_plan_look_up(&l->plan, &l->cl, &l->opening)
+				  : volume_plan_open(&l->plan, &l->cl, &l->opening);
+}
+
+/* Checks that need the stores were skipped then. A snapshot is not found without them. */
+static bool are_stores_silent(const struct look_up *l)
+{
+	return !l->plan.snapshot && l->cl.nsilent * 2 >= l->plan.v.replicas;
+}
+
 /* The volume's last owner may have died together with a node and a member of etcd. */
-static int open_quickly(struct look_up *l)
+static int load_quickly(struct look_up *l)
 {
 	uint32_t etcd_ms = l->conf.etcd.timeout_ms;
 	unsigned nodes_ms = l->opening.timeout_ms;
@@ -48,11 +64,10 @@ static int open_quickly(struct look_up *l)
 	l->conf.etcd.timeout_ms = (uint32_t)min_u64(etcd_ms, ETCD_QUICK_MS);
 	l->opening.timeout_ms = nodes_ms == LOOK_UP_PATIENT_MS ? nodes_ms : NODES_QUICK_MS;
 	l->cl.awaits_once = true;
-	err = volume_plan_open(&l->plan, &l->cl, &l->opening);
-	if (!err &&
-	    l->cl.nsilent * 2 >= l->plan.v.replicas) /* checks that need them were skipped */
+	err = load_plan(l);
+	if (!err && are_stores_silent(l))
 		err = -ENOTCONN;
-	if (!err)
+	if (!err && !l->plan.snapshot && !l->only_identifies)
 		l->opening.epoch = take_over_find_unclosed(&l->cl, &l->plan.v);
 	l->conf.etcd.timeout_ms = etcd_ms;
 	l->opening.timeout_ms = nodes_ms;
@@ -66,26 +81,75 @@ static bool may_blame_haste(int err)
 	       err == -XBD_ESTALE || err == -ERR_METADATA_OUTDATED;
 }
 
+/* The plan may come from a cached copy, which only the stores can show to be outdated. */
+static bool is_name_current(struct look_up *l)
+{
+	AUTO(meta_volume) v = {0};
+
+	if (!GUARD(NAME_NEEDS_NODES, are_stores_silent(l)))
+		return true;
+	cluster_close(&l->cl);
+	return !cluster_get_volume(&l->cl, l->name, &v) && uuid_equal(&v.uuid, &l->plan.v.uuid);
+}
+
+/* A missing record alone proves nothing, because the metadata may have been lost. */
+static bool is_gone_for_good(struct look_up *l)
+{
+	struct cluster cl = {.conf = &l->conf, .stop_fd = l->cl.stop_fd};
+	struct revisions r;
+	bool is_gone = l->err == -XBD_ENOTFOUND && !cluster_open(&cl, false) &&
+		       !revisions_query(&cl, NULL, &r) && !r.lost.number && 2 * r.replies > r.nodes;
+
+	cluster_close(&cl);
+	return is_gone || l->err == -EMEDIUMTYPE;
+}
+
+/* keeps_clients: they cannot be told why, and cannot come again. */
+static bool may_succeed_later(struct look_up *l, bool keeps_clients)
+{
+	bool may_ask_root =
+		l->key_requests < KEY_REQUESTS_MAX || !(l->attempts % KEY_REQUEST_EVERY);
+
+	if (l->err == -ENOTCONN || l->err == META_EUNREACHABLE)
+		return true;
+	if (l->err == -EACCES && l->opening.is_refused && may_ask_root &&
+	    root_request_send(l->plan.v.name)) {
+		l->key_requests++;
+		return true;
+	}
+	return GUARD(PARKED_CLIENTS_WAIT, keeps_clients) && !is_gone_for_good(l);
+}
+
+/* A mapped device is bound to the volume of its line. */
+static bool find_device_volume(struct look_up *l)
+{
+	char path[ADMIN_PATH_MAX];
+	struct mapped_device d;
+
+	return !strchr(l->name, '@') && device_list(l->name, &d, 1) &&
+	       !line_path(path, sizeof(path), l->conf.run_dir, LINE_EXPORT, l->name) &&
+	       line_read_volume(path, &l->opening.volume);
+}
+
 static void look_up_on_demand(struct look_up *l)
 {
-	l->opening.epoch = 0;
+	bool is_first = !l->attempts++, is_parked = l->opener == OPEN_PARKED;
+	bool keeps_clients = is_parked || (!l->only_identifies && find_device_volume(l));
 	/* The last worker has kept the copy current, and all of its volumes come at once. */
-	if (l->prefers_copy && l->stands_by)
-		(void)meta_last_copy_load_own(&l->cl.meta, &l->conf, l->name);
-	l->prefers_copy = false;
-	l->err = l->stands_by ? open_quickly(l) : META_EUNREACHABLE;
+	bool uses_copy =
+		is_first && is_parked && !meta_last_copy_load_own(&l->cl.meta, &l->conf, l->name);
+
+	l->opening.epoch = 0;
+	l->err = load_quickly(l);
 	if (may_blame_haste(l->err)) {
 		cluster_close(&l->cl);
-		l->err = volume_plan_open(&l->plan, &l->cl, &l->opening);
+		l->err = load_plan(l);
 	}
 	/* Once only, and never after a wait: the caller may have given up by then. */
-	if (!l->err && l->takes_over && l->stands_by)
+	if (!l->err && is_first && l->opener == OPEN_SUMMONED && !l->plan.snapshot)
 		(void)take_over_query_epoch(&l->cl, &l->plan.v, OPENER_FORCED, &l->opening.epoch);
-	l->takes_over = false;
-	l->is_worth_waiting =
-		l->err == -ENOTCONN || l->err == META_EUNREACHABLE ||
-		(l->err == -EACCES && l->opening.is_refused &&
-		 l->key_requests++ < KEY_REQUESTS_MAX && root_request_send(l->plan.v.name));
+	l->is_named = !l->err && !uses_copy && !l->plan.is_renamed && is_name_current(l);
+	l->is_worth_waiting = l->err && may_succeed_later(l, keeps_clients);
 }
 
 static void look_up_for_export(struct look_up *l)
@@ -96,15 +160,12 @@ static void look_up_for_export(struct look_up *l)
 	for (;; o->opener = OPENER_FORCED) {
 		l->err = volume_plan_open(&l->plan, &l->cl, o);
 		l->is_worth_waiting = l->err && is_worth_waiting(l);
-		if (!l->is_worth_waiting)
+		if (!l->is_worth_waiting || o->opener != OPENER_WAITING)
 			break;
-		/* A mapped device must get its volume back or fail, which a standby sees to. */
-		l->stands_by |=
-			l->err == -EBUSY && !l->declares_lost && device_list(o->name, &d, 1);
-		/* With --lost, the coordinator waits for the other disks. */
-		if (o->opener != OPENER_WAITING ||
-		    !(l->stands_by || (l->declares_lost && l->err == -ENOTCONN)))
-			break;
+		if (l->err == -EBUSY && !l->declares_lost && device_list(o->name, &d, 1))
+			l->opener = OPEN_WAITING_DEVICE;
+		else if (!l->declares_lost || l->err != -ENOTCONN)
+			break; /* with --lost, the coordinator waits for the other disks */
 	}
 	if (!l->err && !l->plan.snapshot && (l->err = clients_check_local(&l->cl, &l->plan.v)))
 		l->is_worth_waiting = l->waits;
@@ -117,7 +178,7 @@ static void run_attempt(struct loop_call *call)
 	struct look_up *l = container_of(call, struct look_up, call);
 
 	l->cl.stop_fd = call->stop_fd;
-	if (l->on_demand)
+	if (opener_is_on_demand(l->opener))
 		look_up_on_demand(l);
 	else
 		look_up_for_export(l);

@@ -15,19 +15,21 @@ struct look_up {
 	struct loop_call call;
 	struct xbd_conf conf;
 	struct cluster cl;
-	struct volume_opening opening; /* the caller sets `opener` and `timeout_ms` */
+	struct volume_opening opening; /* the caller sets `timeout_ms` and `volume` */
+	enum volume_opener opener;     /* also a result: a mapped device needs a standby */
 	bool waits, declares_lost;
-	bool on_demand;	   /* opening.epoch is then set only if the volume can be taken at once */
-	bool prefers_copy; /* of the metadata, for the next attempt */
-	bool takes_over;   /* on demand: the next attempt counts any owner as gone */
-	unsigned key_requests;
-	bool needs_record; /* a volume that does not exist is not waited for */
-	bool stands_by;	   /* also a result: a mapped device needs a standby */
+	bool needs_record;    /* a volume that does not exist is not waited for */
+	bool only_identifies; /* on demand: the volume is open, and a client has asked for its name
+			       */
+	unsigned attempts, key_requests;
 
 	/* Results; cl.why has the cause of an error. */
 	int err;
 	bool is_worth_waiting;
 	bool is_in_service; /* the export service has its clients */
+	/* On demand, opening.epoch is set only if the volume can be taken at once. */
+	bool is_named; /* ... and the plan's volume has the name, by the metadata or by the stores
+			*/
 	struct volume_plan plan;
 	char *notes[LOOK_UP_NOTES_MAX]; /* the caller may take them */
 

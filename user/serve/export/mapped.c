@@ -10,113 +10,20 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/time.h"
 #include "serve/export/private.h"
-#include "serve/export/root_request.h"
 #include "sys/io/log.h"
 #include "serve/device/device.h"
 #include "sys/io/file.h"
-#include "sys/io/process.h"
 
 #define MAPPED_NS  250000000u
 #define MAPPING_NS (4 * NS_S)
 #define MARK_BYTES (ADMIN_PATH_MAX + 16)
-
-/* A child process. It may outlive its volume. */
-struct helper {
-	struct loop_cb cb;
-	struct list_node link;
-	struct program program;
-	int pidfd;
-	bool is_awaited; /* at the end of this process */
-};
-
-static struct list helpers = {{&helpers.ends, &helpers.ends}};
-
-static void free_helper(struct helper *h)
-{
-	if (h->pidfd >= 0)
-		close(h->pidfd);
-	list_remove(&h->link);
-	free(h);
-}
-
-static void reap_helper(struct loop_cb *cb, int res, unsigned cqe_flags)
-{
-	struct helper *h = container_of(cb, struct helper, cb);
-
-	(void)program_wait(&h->program, 0);
-	free_helper(h);
-}
-
-/* SIGCHLD cannot be ignored: other volumes need the exit status of their key commands. */
-static void watch_helper(struct loop *l, struct helper *h)
-{
-	LIST_FOR_EACH_SAFE (struct helper, old, &helpers, link)
-		if (old->pidfd < 0 && program_wait(&old->program, 0))
-			free_helper(old);
-	h->cb.fn = reap_helper;
-	h->pidfd = (int)syscall(SYS_pidfd_open, h->program.pid, 0);
-	list_append(&helpers, &h->link);
-	if (h->pidfd >= 0)
-		io_uring_prep_poll_add(loop_sqe(l, &h->cb), h->pidfd, POLLIN);
-}
-
-/* A service manager would kill them with this process. */
-void export_wait_for_unmaps(void)
-{
-	LIST_FOR_EACH_SAFE (struct helper, h, &helpers, link) {
-		while (h->is_awaited && !program_wait(&h->program, UINT_MAX))
-			;
-		free_helper(h);
-	}
-}
-
-/*
- * xbd WORD VOLUME [OPTION], in a process of its own: it connects to this one, and the kernel may
- * make it wait. Its errors belong into this log; what it prints for people does not.
- */
-static void start_xbd(const struct export *x, const char *word, const char *option, bool is_awaited)
-{
-	const char *argv[] = {"xbd",
-			      "--config",
-			      "/dev/null",
-			      "--run-dir",
-			      x->args->volume.conf->run_dir,
-			      word,
-			      x->args->volume.volume,
-			      option,
-			      NULL};
-	struct helper *h;
-	int err = -ENOMEM;
-
-	if (geteuid()) { /* whoever started this as another user calls "xbd map --again" */
-		(void)root_request_send(x->args->volume.volume);
-		return;
-	}
-	h = calloc(1, sizeof(*h));
-	if (h) {
-		h->program = (struct program){.words = argv,
-					      .path = "/proc/self/exe",
-					      .in = PROGRAM_NULL,
-					      .out = PROGRAM_NULL};
-		h->is_awaited = is_awaited;
-		err = program_start(&h->program);
-	}
-	if (!err) {
-		watch_helper(x->frontend_args.loop, h);
-		return;
-	}
-	export_warn(x, "cannot start xbd %s: %s", word, strerror(-err));
-	free(h);
-}
 
 int export_plan_line(struct export *x)
 {
@@ -276,7 +183,7 @@ void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch)
 {
 	struct export *x = ctx;
 
-	if (!x->args->volume.maintenance)
+	if (x->args->volume.opener != OPEN_MAINTENANCE)
 		log_line_error(x, line_own(&x->line, before, epoch));
 }
 
@@ -302,7 +209,7 @@ static void remove_stale_device(struct export *x, const struct mapped_device *d)
 		    x->args->volume.volume, d->name);
 	memcpy(x->stale_backend, d->backend, sizeof(x->stale_backend));
 	x->awaits_reconnect = false;
-	start_xbd(x, "unmap", "--force", false);
+	export_start_xbd(x, "unmap", "--force", false);
 }
 
 /* A standby can run beside an owner on the same host, to which the device then belongs. */
@@ -319,6 +226,22 @@ static bool has_local_owner(const struct export *x)
 	return err != -ENOENT && err != -ECONNREFUSED;
 }
 
+/* A partial record has only the first shard. */
+static void await_volume(struct export *x)
+{
+	const struct line_served *s = &x->served;
+	uint32_t n = s->is_partial ? x->vol.cfg->nshards : s->n;
+	struct writer_record *r = s->n ? writer_new(&x->vol.cfg->uuid, n) : NULL;
+
+	if (!r)
+		return;
+	r->line = s->id;
+	for (uint32_t i = 0; i < n; i++)
+		r->epoch[i] = i < s->n ? s->epoch[i] : WRITER_EPOCH_UNKNOWN;
+	handover_set_device(&x->vol.handover, x->vol.co, r);
+	free(r);
+}
+
 void export_adopt_device(struct export *x, bool is_connected)
 {
 	struct line last = x->line;
@@ -327,18 +250,15 @@ void export_adopt_device(struct export *x, bool is_connected)
 
 	x->awaits_reconnect = exists && !is_connected && !is_unwritten(x, &d);
 	if (exists && !is_connected && !x->awaits_reconnect)
-		start_xbd(x, "map", "--again", false);
+		export_start_xbd(x, "map", "--again", false);
 	if (!exists || follows_handovers(x, &d) || !x->vol.co || has_local_owner(x))
 		return;
 	x->served.gen = generation_of(x);
 	line_read(&last);
-	if (is_of_line(x, &d, x->served.id)) {
-		x->vol.handover.lacks_epochs = x->served.is_partial;
-		if (volume_inherit_writer(&x->vol, x->served.epoch, x->served.n))
-			x->vol.handover.device = HANDOVER_DEVICE_WAITS;
-	} else if (last.id && !is_of_line(x, &d, last.id)) {
+	if (is_of_line(x, &d, x->served.id))
+		await_volume(x);
+	else if (last.id && !is_of_line(x, &d, last.id))
 		remove_stale_device(x, &d);
-	}
 }
 
 static bool is_owner(const struct export *x)
@@ -366,63 +286,71 @@ void export_connect_device(struct export *x)
 		adopt_line(x, &d);
 }
 
-/* A host that is no longer named must not take the volume back, even before another has written. */
-static void check_shared_device(struct export *x)
+static void fence_shared_device(struct export *x)
 {
-	struct handover *h = &x->vol.handover;
-	bool is_unwanted = h->role == HANDOVER_STANDBY && !x->vol.cfg->standby_named &&
-			   blk_waiters(&x->vol.blk).any;
 	struct mapped_device d;
 
-	if ((h->fenced_clients || is_unwanted) && find_device(x, &d) && follows_handovers(x, &d) &&
-	    !has_local_owner(x)) {
-		blk_mark_all_writers(&x->vol.blk);
-		(void)blk_fence_writers(&x->vol.blk);
+	if (!find_device(x, &d) || !follows_handovers(x, &d) || has_local_owner(x))
+		return;
+	blk_mark_all_writers(&x->vol.blk);
+	(void)blk_fence_writers(&x->vol.blk);
+	remove_stale_device(x, &d);
+}
+
+void export_fence_device(void *ctx, const struct handover_verdict *verdict)
+{
+	struct export *x = ctx;
+	struct mapped_device d;
+
+	if (verdict->fenced_clients)
+		fence_shared_device(x);
+	if (verdict->device == WRITER_OLD && find_device(x, &d) && !has_local_owner(x))
 		remove_stale_device(x, &d);
-	}
-	h->fenced_clients = 0;
+}
+
+void export_follow_epochs(struct export *x)
+{
+	if (x->saved_epochs != x->vol.epochs_served && is_owner(x))
+		save_epochs(x);
 }
 
 uint64_t export_follow_device(struct export *x)
 {
 	struct handover *h = &x->vol.handover;
-	struct mapped_device d;
+	uint64_t now = loop_now(x->frontend_args.loop);
 
-	check_shared_device(x);
-	if (is_owner(x)) {
-		if (x->saved_epochs != x->vol.epochs_served)
-			save_epochs(x);
-	} else if (h->device == HANDOVER_DEVICE_STALE) {
-		h->device = HANDOVER_DEVICE_NONE;
-		if (find_device(x, &d) && !has_local_owner(x))
-			remove_stale_device(x, &d);
-	} else if (h->device == HANDOVER_DEVICE_WAITS &&
-		   loop_now(x->frontend_args.loop) >= x->device_check_ns) {
-		/* At the same times as other volumes. */
-		x->device_check_ns = (loop_now(x->frontend_args.loop) / MAPPED_NS + 1) * MAPPED_NS;
+	export_follow_epochs(x);
+	if (is_owner(x))
+		return UINT64_MAX;
+	/* A host that is no longer named must not take the volume back, even before another writes.
+	 */
+	if (h->role == HANDOVER_STANDBY && !volume_names_host(x->vol.cfg) &&
+	    blk_waiters(&x->vol.blk).any)
+		fence_shared_device(x);
+	if (h->device && now >= x->device_check_ns) {
+		x->device_check_ns = (now / MAPPED_NS + 1) * MAPPED_NS; /* with other volumes */
 		if (!has_served_device(x) || has_local_owner(x))
-			h->device = HANDOVER_DEVICE_NONE;
+			handover_set_device(h, x->vol.co, NULL);
 	}
-	return !is_owner(x) && h->device == HANDOVER_DEVICE_WAITS ? x->device_check_ns : UINT64_MAX;
+	return h->device ? x->device_check_ns : UINT64_MAX;
 }
 
-void export_resume_device(struct export *x)
+void export_resume_device(struct export *x, const struct handover_verdict *verdict)
 {
-	struct handover *h = &x->vol.handover;
 	char backend[DEVICE_BACKEND_MAX];
 	struct mapped_device d;
 
 	/* Or the fenced host's device would get the volume back at once. */
-	if (x->args->awaits_device && !x->saved_epochs)
+	if (x->vol.cfg->opener == OPEN_SUMMONED && !x->saved_epochs)
 		x->mapped_until_ns = loop_now(x->frontend_args.loop) + MAPPING_NS;
-	check_shared_device(x);
+	if (verdict->fenced_clients)
+		fence_shared_device(x);
 	if (find_device(x, &d) && follows_handovers(x, &d)) {
 		adopt_line(x, &d);
 		return;
 	}
-	if (h->device == HANDOVER_DEVICE_RESUMES && x->served.gen == generation_of(x))
+	if (verdict->device == WRITER_CURRENT && x->served.gen == generation_of(x))
 		x->line.id = x->served.id;
-	h->device = HANDOVER_DEVICE_NONE;
 	/* A device that was reported stale stays so, even if the line has not ended. */
 	format_backend(x, x->line.id, backend, sizeof(backend));
 	x->line.id += !strcmp(backend, x->stale_backend);
@@ -430,7 +358,7 @@ void export_resume_device(struct export *x)
 	if (!find_device(x, &d))
 		return;
 	if (is_of_line(x, &d, x->line.id))
-		start_xbd(x, "map", "--again", false);
+		export_start_xbd(x, "map", "--again", false);
 	else
 		remove_stale_device(x, &d);
 }
@@ -449,7 +377,7 @@ void export_add_device_status(const struct export *x, json_t *reply)
 
 void export_grow_device(struct export *x)
 {
-	start_xbd(x, "map", "--again", false);
+	export_start_xbd(x, "map", "--again", false);
 }
 
 void export_drop_device(struct export *x)
@@ -465,7 +393,7 @@ void export_drop_device(struct export *x)
 		    geteuid() ? "remove that device with xbd unmap --force"
 			      : "removing that device");
 	memcpy(x->stale_backend, d.backend, sizeof(x->stale_backend));
-	start_xbd(x, "unmap", "--force", false);
+	export_start_xbd(x, "unmap", "--force", false);
 }
 
 void export_leave_device(struct export *x, bool fenced)
@@ -473,14 +401,15 @@ void export_leave_device(struct export *x, bool fenced)
 	struct mapped_device d;
 
 	if (!export_look_up_device(x, &d)) {
-		unlink(x->line_path);
+		if (!x->vol.is_parked) /* it tells the next worker that the last owner was here */
+			unlink(x->line_path);
 		unlink(UNWRITTEN_MARK(x));
 	} else if (d.is_ublk && x->frontend_args.process_continues &&
 		   !strcmp(d.backend, x->stale_backend)) {
 		return; /* it is being removed */
 	} else if (fenced && x->vol.handover.role != HANDOVER_OPENING) {
 		/* The removal of a ublk device waits for the end of this process. */
-		start_xbd(x, "unmap", "--force", !d.is_ublk);
+		export_start_xbd(x, "unmap", "--force", !d.is_ublk);
 	} else {
 		log_info("I/O on /dev/%s blocks until this host exports the volume again", d.name);
 	}

@@ -74,9 +74,9 @@ static void log_report(void *ctx, const char *text)
 	export_warn(export_of(((struct nbd_front *)ctx)->args), "NBD: %s", text);
 }
 
-static enum nbd_writer recall_writer(void *ctx, const struct nbd_identity *id)
+static void recall_writer(void *ctx, const struct nbd_identity *id, struct blk_channel *ch)
 {
-	return export_recall_writer(export_of(((struct nbd_front *)ctx)->args), id);
+	export_recall_writer(export_of(((struct nbd_front *)ctx)->args), id, ch);
 }
 
 static void remember_writer(void *ctx, const struct nbd_identity *id, enum nbd_writer writer)
@@ -208,12 +208,13 @@ static void park_clients(void *state, struct parcel *p, json_t *entries)
 	nbd_server_park(((struct nbd_front *)state)->nbd, p, entries);
 }
 
-static void adopt_client(void *state, struct parcel *p, const json_t *entry, bool is_known)
+static void adopt_client(void *state, struct parcel *p, const json_t *entry,
+			 const struct writer_record *parked)
 {
-	nbd_server_adopt(((struct nbd_front *)state)->nbd, p, entry, is_known);
+	nbd_server_adopt(((struct nbd_front *)state)->nbd, p, entry, parked);
 }
 
-static bool apply_grants(void *state, const json_t *grants, json_t *paths)
+static bool apply_grants(void *state, const struct grants *grants, json_t *paths)
 {
 	struct nbd_front *x = state;
 

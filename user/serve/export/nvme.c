@@ -24,7 +24,8 @@ static void log_line(struct nvme_server *s, bool warning, const char *text)
 	log_select(before);
 }
 
-static void adopt_client(void *state, struct parcel *p, const json_t *entry, bool is_known)
+static void adopt_client(void *state, struct parcel *p, const json_t *entry,
+			 const struct writer_record *parked)
 {
 	struct nvme_front *n = state;
 	const struct xbd_uuid *uuid = &export_of(n->args)->vol.cfg->uuid;
@@ -79,7 +80,7 @@ static bool pause_server(void *state, bool is_paused)
 	return !is_paused || drain_server(state);
 }
 
-static bool apply_grants(void *state, const json_t *grants, json_t *paths)
+static bool apply_grants(void *state, const struct grants *grants, json_t *paths)
 {
 	struct nvme_front *n = state;
 

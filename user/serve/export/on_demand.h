@@ -6,7 +6,6 @@
 #include "sys/config/config.h"
 
 #define ON_DEMAND_OPTION "--service-worker" /* of xbd, followed by the worker's name */
-#define ON_DEMAND_FORMAT 1		    /* of the parcels that can reach another release */
 
 /*
  * Standard input is its channel from the supervisor, which first sends a struct xbd_conf. Standard

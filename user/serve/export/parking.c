@@ -6,17 +6,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/guard.h"
 #include "base/time.h"
 #include "control/query/view_plan.h"
+#include "serve/export/messages.h"
 #include "serve/export/private.h"
-#include "serve/frontend/admission.h"
+#include "serve/frontend/channel_state.h"
 
-void export_begin_parking(struct export *x, unsigned timeout_ms, bool may_stay)
+void export_begin_parking(struct export *x, unsigned timeout_ms, enum export_parking how)
 {
 	XBD_ASSERT(x->args->parcels && x->phase == EXPORT_SERVING);
 	x->park_until_ns = loop_now(x->frontend_args.loop) + timeout_ms * NS_MS;
-	x->may_stay = may_stay;
-	if (!may_stay) /* they would outlast the timeout */
+	x->parking = how;
+	x->had_active_path = blk_has_path(&x->vol.blk, BLK_PATH_ACTIVE);
+	if (how == PARKING_INSISTS) /* they would outlast the timeout */
 		blk_set_limits(&x->vol.blk, &(struct rate_limits){0});
 	loop_task_wake(x->vol.task);
 }
@@ -30,30 +33,22 @@ bool export_pause(struct export *x, bool is_paused)
 	return is_quiet;
 }
 
-static const struct xbd_uuid *find_uuid(const struct export *x)
+/* The channels have their last state afterwards. */
+static json_t *suspend_writers(struct export *x)
 {
 	const struct volume_config *cfg = x->vol.cfg;
+	json_auto_t *epochs = NULL;
 
-	return cfg->snapshot ? &cfg->snapshot->record.snapshot.id : &cfg->uuid;
-}
-
-static json_t *save_handover(struct export *x)
-{
-	struct handover *h = &x->vol.handover;
-	json_t *epochs = json_array();
-	char uuid[XBD_UUID_TEXT];
-
-	xbd_uuid_text(find_uuid(x), uuid);
 	if (export_is_mapped(x) || volume_is_fenced(&x->vol))
 		blk_mark_all_writers(&x->vol.blk);
 	if (volume_is_fenced(&x->vol))
 		(void)blk_fence_writers(&x->vol.blk);
-	if (x->vol.co)
-		handover_suspend(h, x->vol.co, x->vol.cfg->nshards);
-	for (uint32_t i = 0; i < h->nepochs; i++)
-		json_array_append_new(epochs, json_integer(h->epochs[i]));
-	return json_pack("{s:s, s:o, s:b, s:b}", "uuid", uuid, "epochs", epochs, "inherited",
-			 h->inherited, "partial", h->lacks_epochs);
+	epochs = writer_save_epochs(x->vol.co ? handover_suspend(&x->vol.handover, x->vol.co)
+					      : NULL);
+	return parked_write(
+		&(struct parked){.uuid = UUID_TEXT(&cfg->uuid),
+				 .epochs = epochs,
+				 .volume = cfg->snapshot ? UUID_TEXT(&cfg->snapshot->v.uuid) : ""});
 }
 
 static bool has_ublk_device(const struct export *x)
@@ -65,86 +60,87 @@ static bool has_ublk_device(const struct export *x)
 
 void export_park(struct export *x, bool is_quiet)
 {
-	bool keeps_device = is_quiet && !x->awaits_reconnect && !has_ublk_device(x);
-	struct parcel *p = parcel_new(json_pack("{s:o, s:b, s:[]}", "parked", save_handover(x),
-						"keeps_device", keeps_device, "connections"));
-	json_t *entries = p ? json_object_get(p->state, "connections") : NULL;
+	json_auto_t *parked = suspend_writers(x), *entries = json_array();
+	struct parcel *p = parcel_new(cargo_write(&(struct cargo){
+		.parked = parked,
+		.connections = entries,
+		.keeps_device = is_quiet && !x->awaits_reconnect && !has_ublk_device(x)}));
 
 	if (!is_quiet)
 		log_warn("closing the connections whose requests have not ended");
 	FOR_FRONTENDS (f, x)
-		if (p && f->ops->park)
+		if (p && parked && f->ops->park)
 			f->ops->park(f->state, p, entries);
+	/* A multipath client continues on another host at once, which keeps the volume in use. */
+	if ((json_array_size(entries) || has_ublk_device(x)) && !x->had_active_path)
+		volume_park(&x->vol);
 	if (p && json_array_size(entries))
 		list_prepend(x->args->parcels, &p->link);
 	else
 		parcel_free(p);
 }
 
-static bool is_of_volume(const struct export *x, const json_t *parked)
+static bool is_of_volume(const struct export *x, const char *uuid)
 {
-	char uuid[XBD_UUID_TEXT];
-
-	xbd_uuid_text(find_uuid(x), uuid);
-	return !strcmp(get_text(parked, "uuid"), uuid);
+	return !strcmp(uuid, UUID_TEXT(&x->vol.cfg->uuid));
 }
 
-static bool restore_handover(struct export *x, const json_t *parked)
+bool export_has_parked_device(const struct export *x)
 {
-	const json_t *list = json_object_get(parked, "epochs");
-	size_t n = json_array_size(list);
-	uint32_t *epochs = n && n <= x->vol.cfg->nshards ? calloc(n, sizeof(*epochs)) : NULL;
-	bool is_known = epochs && x->vol.co;
+	struct parked parked;
 
-	for (size_t i = 0; epochs && i < n; i++)
-		epochs[i] = (uint32_t)json_integer_value(json_array_get(list, i));
-	x->vol.handover.lacks_epochs = parcel_flag(parked, "partial");
-	is_known = is_known && handover_continue(&x->vol.handover, x->vol.co, epochs, (uint32_t)n,
-						 parcel_flag(parked, "inherited"));
-	free(epochs);
-	return is_known;
-}
-
-bool export_inherit_parcels(struct export *x)
-{
-	LIST_FOR_EACH (struct parcel, p, x->args->parcels, link) {
-		const json_t *parked = json_object_get(p->state, "parked");
-
-		if (!parked || !is_of_volume(x, parked))
-			continue;
-		x->inherited = restore_handover(x, parked) ? p : NULL;
-		return parcel_flag(p->state, "keeps_device");
-	}
+	LIST_FOR_EACH (struct parcel, p, x->args->parcels, link)
+		if (parked_read(&parked, cargo_of(p).parked) && is_of_volume(x, parked.uuid))
+			return cargo_of(p).keeps_device;
 	return false;
 }
 
 /* While it has waited, its client may have been revoked, or another volume may have got the name.
  */
-static bool is_admitted(const struct export *x, const json_t *entry)
+static bool is_admitted(const struct export *x, const json_t *entry, const struct connection *c)
 {
 	struct admission a;
 
 	admission_restore(&a, entry);
-	return !*a.client ||
-	       (is_of_volume(x, entry) && !admission_is_revoked(&a, *x->args->grants));
+	return !*c->client ||
+	       (is_of_volume(x, c->uuid) &&
+		!GUARD(ADMITTED_STILL_GRANTED, admission_is_revoked(&a, x->args->grants)));
 }
 
+static void adopt_connection(struct export *x, struct parcel *p, const json_t *entry,
+			     const struct writer_record *parked)
+{
+	struct connection c;
+
+	if (!connection_read(&c, entry) || !is_admitted(x, entry, &c))
+		return;
+	FOR_FRONTENDS (f, x)
+		if (f->ops->adopt && !strcmp(f->ops->protocol, c.protocol))
+			f->ops->adopt(f->state, p, entry, parked);
+}
+
+/* Without memory for their record, parked clients are closed: they would pass for new ones. */
 static void adopt_parcel(struct export *x, struct parcel *p)
 {
-	const json_t *parked = json_object_get(p->state, "parked");
-	bool is_known = p == x->inherited || x->vol.snapshot;
+	const struct volume_config *cfg = x->vol.cfg;
+	struct writer_record *record = NULL;
+	struct parked parked;
+	struct cargo cargo;
+	bool is_valid = cargo_read(&cargo, p->state);
 
-	if (parked && !is_of_volume(x, parked)) {
+	if (is_valid && parked_read(&parked, cargo.parked) &&
+	    !GUARD(PARKED_SAME_VOLUME, !is_of_volume(x, parked.uuid)))
+		record = writer_restore(&cfg->uuid, parked.epochs,
+					parked.is_partial ? cfg->nshards : 0);
+	if (!is_valid || (cargo.parked && !record)) {
 		log_warn(
-			"closing the connections of another volume or snapshot that had this name");
+			"closing parked connections: their volume or snapshot no longer exists, or "
+			"their state cannot be read");
 		return;
 	}
-	FOR_ITEMS (entry, json_object_get(p->state, "connections"))
-		FOR_FRONTENDS (f, x)
-			if (f->ops->adopt &&
-			    !strcmp(f->ops->protocol, get_text(entry, "protocol")) &&
-			    is_admitted(x, entry))
-				f->ops->adopt(f->state, p, entry, is_known);
+	FOR_ITEMS (entry, cargo.connections)
+		adopt_connection(x, p, entry, record);
+	free(record);
 }
 
 void export_adopt_parcels(struct export *x)
@@ -154,6 +150,5 @@ void export_adopt_parcels(struct export *x)
 		adopt_parcel(x, p);
 		parcel_free(p);
 	}
-	x->inherited = NULL;
 	loop_task_wake(x->vol.task);
 }

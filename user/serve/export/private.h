@@ -29,6 +29,13 @@ enum export_phase {
 	EXPORT_CLOSING,	 /* the kernel finishes with the connections */
 };
 
+enum export_parking {
+	PARKING_NONE,
+	PARKING_TRIES,	 /* if requests do not end in time, it serves on */
+	PARKING_INSISTS, /* ... their connections are closed */
+	PARKING_DONE,
+};
+
 struct worker;
 
 struct export
@@ -36,13 +43,12 @@ struct export
 	enum export_phase phase;
 	bool is_stopping;
 	bool was_fenced, is_unfinished; /* when it stopped */
-	bool hurries;			/* it does not wait for lagging replicas */
-	bool may_stay, has_parked;
-	uint64_t park_until_ns;		/* for requests to end; 0 = it is not parking */
-	const struct parcel *inherited; /* the one whose writers the volume knows */
-	unsigned stop_ms;		/* for lagging replicas */
-	unsigned tries;			/* to listen */
-	uint64_t due_ns;		/* of the next try, or the end of draining */
+	enum export_parking parking;
+	uint64_t park_until_ns; /* for requests to end */
+	bool had_active_path;	/* when it began to park */
+	unsigned stop_ms;	/* for lagging replicas */
+	unsigned tries;		/* to listen */
+	uint64_t due_ns;	/* of the next try, or the end of draining */
 	struct worker *worker;
 	struct log_source *log;
 	const struct export_args *args;
@@ -52,6 +58,9 @@ struct export
 	unsigned nfrontends;
 	bool accepts;
 	struct waiting waiting;
+	const char *wait; /* as the volume has last reported it */
+	bool is_wait_normal;
+	uint64_t refused_until_ns; /* until then, a refusal is reported in its place */
 	char line_path[ADMIN_PATH_MAX];
 	struct line line;	  /* this host's writer generation */
 	uint64_t mapped_until_ns; /* caches a positive export_is_mapped */
@@ -87,23 +96,14 @@ struct export *export_new(struct worker *w, const struct export_args *args, stru
 bool export_step(struct export *x);
 void export_stop(struct export *x);
 
-/* When a client could last write. Later releases must be able to read it. */
-struct writer_record {
-	struct xbd_uuid volume;
-	uint64_t line;
-	uint32_t nshards;
-	uint32_t reserved[9];
-	uint32_t epoch[XBD_SHARDS_MAX];
-};
-
 /* parking.c */
-/* It parks its connections and stops. If their requests take longer, it may instead serve on. */
-void export_begin_parking(struct export *x, unsigned timeout_ms, bool may_stay);
+/* It parks its connections and stops. */
+void export_begin_parking(struct export *x, unsigned timeout_ms, enum export_parking how);
 /* True: all connections can be parked. */
 bool export_pause(struct export *x, bool is_paused);
 void export_park(struct export *x, bool is_quiet);
-/* Before volume_start. Returns whether a parcel has the connection of the mapped device. */
-bool export_inherit_parcels(struct export *x);
+/* Whether a parcel has the connection of the mapped device. */
+bool export_has_parked_device(const struct export *x);
 void export_adopt_parcels(struct export *x);
 
 /* status.c */
@@ -114,6 +114,10 @@ bool export_has_clients(struct export *x);
 bool export_has_connections(const struct export *x);
 /* As waiting_report(), and also to the service manager. */
 void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text);
+/* See struct volume_ops. */
+void export_note_wait(void *ctx, bool well, const char *text);
+/* Why new clients are refused or wait, for a while. why: NULL = that time may be over. */
+void export_report_refusal(struct export *x, const char *why, uint64_t for_ns);
 unsigned export_count_clients(struct export *x);
 /* See struct volume_ops. */
 void export_add_status(void *ctx, json_t *reply);
@@ -122,13 +126,11 @@ bool export_is_stalled(void *ctx);
 void export_add_stats(void *ctx, json_t *reply);
 json_t *export_control_frontend(void *ctx, const json_t *req);
 
-/* writers.c. Saving and judging a record require that this host owns the volume. */
+/* writers.c */
+/* Requires that this host owns the volume, and room for the epochs of all shards. */
 void export_save_writer(const struct export *x, struct writer_record *r);
-bool export_is_old_writer(const struct export *x, const struct writer_record *r);
-/* Before this host owns the volume: can the client wait as a writer? */
-bool export_inherit_writer(struct export *x, const struct writer_record *r);
 /* See struct nbd_writer_ops. */
-enum nbd_writer export_recall_writer(struct export *x, const struct nbd_identity *id);
+void export_recall_writer(struct export *x, const struct nbd_identity *id, struct blk_channel *ch);
 void export_remember_writer(struct export *x, const struct nbd_identity *id,
 			    enum nbd_writer writer);
 /* Before volume_start, so that the opening searches for writes after those of the NBD clients. */
@@ -152,6 +154,8 @@ void export_adopt_device(struct export *x, bool is_connected);
 void export_connect_device(struct export *x);
 /* After each volume_run_standby. Returns when it is due again. */
 uint64_t export_follow_device(struct export *x);
+/* Part of that: the records of this host's writers get the epochs that have begun. */
+void export_follow_epochs(struct export *x);
 void export_add_device_status(const struct export *x, json_t *reply);
 /*
  * The identifier that a block device of this export has. True: it is that of a guest's device which
@@ -162,13 +166,23 @@ bool export_name_device(const struct export *x, char backend[DEVICE_BACKEND_MAX]
 void export_note_unwritten_device(const struct export *x, const char *backend);
 void export_note_device_write(void *ctx);
 /* Clients can connect: reconnects the volume's block device, if one is waiting. */
-void export_resume_device(struct export *x);
+void export_resume_device(struct export *x, const struct handover_verdict *verdict);
+/* See struct volume_ops. */
+void export_fence_device(void *ctx, const struct handover_verdict *verdict);
 /* The volume has grown: so does its ublk device, if the kernel can do that. */
 void export_grow_device(struct export *x);
 /* Its ublk device cannot be resumed: see ublk_server_close. */
 void export_drop_device(struct export *x);
 /* While the loop still exists. */
 void export_leave_device(struct export *x, bool fenced);
+
+/* helper.c */
+/*
+ * xbd WORD VOLUME [OPTION], in a process of its own: it connects to this one, and the kernel may
+ * make it wait. Its errors belong into this log; what it prints for people does not.
+ */
+void export_start_xbd(const struct export *x, const char *word, const char *option,
+		      bool is_awaited);
 /* Once, after the loop's last iteration. */
 void export_wait_for_unmaps(void);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "control/admin/json.h"
+#include "serve/export/messages.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
 #include "sys/io/service.h"
@@ -49,6 +50,29 @@ void export_report_wait(struct worker *worker, struct waiting *w, bool well, con
 	}
 	snprintf(status, sizeof(status), "STATUS=%s", text ?: "");
 	service_tell(status);
+}
+
+void export_note_wait(void *ctx, bool well, const char *text)
+{
+	struct export *x = ctx;
+
+	x->wait = text;
+	x->is_wait_normal = well;
+	if (!x->refused_until_ns)
+		export_report_wait(x->worker, &x->waiting, well, text);
+}
+
+void export_report_refusal(struct export *x, const char *why, uint64_t for_ns)
+{
+	uint64_t now = daemon_now(&x->worker->daemon);
+
+	if (why) {
+		x->refused_until_ns = now + for_ns;
+		export_report_wait(x->worker, &x->waiting, false, why);
+	} else if (x->refused_until_ns && now >= x->refused_until_ns) {
+		x->refused_until_ns = 0;
+		export_note_wait(x, x->is_wait_normal, x->wait);
+	}
 }
 
 void export_add_status(void *ctx, json_t *reply)

@@ -16,21 +16,13 @@ struct vhost_front {
 	struct blk_stats stats;
 };
 
-_Static_assert(sizeof(struct writer_record) == VHOST_WRITER_BYTES, "it fills its space");
+_Static_assert(sizeof(struct writer_record) + sizeof(uint32_t[XBD_SHARDS_MAX]) ==
+		       VHOST_WRITER_BYTES,
+	       "the largest record fills its space");
 
-static void save_writer(void *ctx, uint8_t *record)
+static void save_writer(void *ctx, struct writer_record *record)
 {
-	export_save_writer(ctx, (struct writer_record *)record);
-}
-
-static bool is_old_writer(void *ctx, const uint8_t *record)
-{
-	return export_is_old_writer(ctx, (const struct writer_record *)record);
-}
-
-static bool inherit_writer(void *ctx, const uint8_t *record)
-{
-	return export_inherit_writer(ctx, (const struct writer_record *)record);
+	export_save_writer(ctx, record);
 }
 
 static int create_front(void *state, const struct frontend_args *args)
@@ -63,8 +55,6 @@ static int open_server(void *state)
 			   .stats = &v->stats,
 			   .ctx = x,
 			   .save_writer = save_writer,
-			   .is_old_writer = is_old_writer,
-			   .inherit_writer = inherit_writer,
 			   .writer_version = &x->vol.epochs_served},
 		.path = v->args->only_adopts ? NULL : v->path,
 		.access = &v->clients.socket,
@@ -131,12 +121,13 @@ static void park_clients(void *state, struct parcel *p, json_t *entries)
 		vhost_server_park(v->server, p, entries);
 }
 
-static void adopt_client(void *state, struct parcel *p, const json_t *entry, bool is_known)
+static void adopt_client(void *state, struct parcel *p, const json_t *entry,
+			 const struct writer_record *parked)
 {
 	struct vhost_front *v = state;
 
 	if (v->server)
-		vhost_server_adopt(v->server, p, entry, is_known);
+		vhost_server_adopt(v->server, p, entry, parked);
 }
 
 static void destroy_front(void *state)

@@ -42,7 +42,6 @@ struct worker_request {
 	const char *name; /* VOLUME or VOLUME@NAME; it is copied */
 	bool waits, stands_by, takes_over, read_only;
 	bool on_demand; /* see on_demand.h */
-	bool was_open;	/* ... and its clients were parked */
 
 	/* For the only volume of a worker; borrowed. */
 	const char *export_name;

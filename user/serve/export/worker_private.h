@@ -4,9 +4,12 @@
 #define XBD_EXPORT_WORKER_PRIVATE_H
 
 #include "control/query/waiting.h"
+#include "serve/export/demand.h"
 #include "serve/export/export.h"
+#include "serve/export/intake.h"
 #include "serve/export/look_up.h"
 #include "serve/export/worker.h"
+#include "serve/frontend/admission.h"
 #include "sys/io/daemon.h"
 
 struct worker_volume;
@@ -14,25 +17,30 @@ struct worker_volume;
 /* For on_demand.c; zero in other workers. */
 struct worker_demand {
 	void *ctx;
-	void (*ended)(void *ctx, struct worker_volume *v, int err); /* it takes all parcels */
+	void (*ended)(void *ctx, struct worker_volume *v, int err); /* it frees v->demand */
 	void (*stopping)(void *ctx);
 };
 
 struct volume_demand {
-	struct list parcels;
-	uint64_t serial; /* of the last one */
-	json_t *grants;	 /* NULL = it was never published */
-	json_t *paths;	 /* the last news of them */
-	uint64_t used_ns, recovers_until_ns;
-	uint64_t parts; /* of requests, at the last tick */
-	bool was_open, is_moving, had_client;
+	struct demand state;
+	struct intake intake;
+	struct loop_task task;	  /* admits connections */
+	struct look_up *naming;	  /* of the name for them; NULL = none runs */
+	uint64_t naming_at;	  /* not before this time */
+	uint64_t serial;	  /* of the last order "open" */
+	struct grants grants;	  /* with a reference; no `clients` = it was never published */
+	json_t *paths;		  /* as last reported */
+	uint64_t confirmed;	  /* likewise */
+	uint64_t parts;		  /* of requests, at the last tick */
+	bool was_open, is_parked; /* its last export */
 };
 
 struct worker {
 	struct daemon daemon;
 	struct loop_tasks tasks;
 	struct hub hub;
-	unsigned signals; /* that the volumes know of */
+	unsigned signals;    /* that the volumes know of */
+	uint64_t stop_by_ns; /* 0 = no volume serves on while the worker stops */
 	struct worker_config cfg;
 	char name[XBD_NAME_MAX + 1];
 	struct list volumes;
@@ -103,6 +111,8 @@ struct worker_volume *worker_find(const struct worker *w, const char *name);
 bool worker_volume_add(struct worker *w, const struct worker_request *r,
 		       const struct export_args *given);
 void worker_volume_stop(struct worker_volume *v);
+/* Why it has no export yet, for status, other hosts and the log. */
+void worker_volume_report_wait(struct worker_volume *v, bool is_normal, const char *why);
 enum worker_state worker_volume_state(const struct worker_volume *v);
 /* Only one that has failed; the others free themselves. */
 void worker_volume_free(struct worker_volume *v);

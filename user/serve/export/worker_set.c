@@ -46,7 +46,7 @@ int worker_check_request(const struct worker_request *r, char why[WORKER_WHY_MAX
 {
 	const char *first = r->stands_by ? "standby" : r->takes_over ? "take-over" : "lost";
 
-	if (r->stands_by && !r->on_demand && (r->takes_over || r->declares_lost))
+	if (r->stands_by && (r->takes_over || r->declares_lost))
 		return text_why(why, WORKER_WHY_MAX, -EINVAL, "give --standby or --%s, not both",
 				r->takes_over ? "take-over" : "lost");
 	if (r->waits && r->takes_over)

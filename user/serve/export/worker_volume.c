@@ -57,8 +57,6 @@ void worker_volume_free(struct worker_volume *v)
 	v->worker->nvolumes--;
 	loop_task_wake(&v->worker->report);
 	list_remove(&v->link);
-	json_decref(v->demand.grants);
-	json_decref(v->demand.paths);
 	free(v);
 }
 
@@ -111,14 +109,22 @@ static void refuse(struct worker_volume *v, int err, const char *why)
 }
 
 /* An export that a host starts by itself waits: the volume may have moved while it was down. */
+static enum volume_opener choose_opener(const struct worker_request *r)
+{
+	if (r->on_demand)
+		return r->takes_over ? OPEN_SUMMONED : OPEN_ON_DEMAND;
+	if (r->stands_by)
+		return OPEN_STANDBY;
+	if (r->waits)
+		return OPEN_WAITING;
+	return r->takes_over || r->declares_lost ? OPEN_FORCED : OPEN_IF_FREE;
+}
+
 static void begin_look_up(struct worker_volume *v, unsigned timeout_ms)
 {
-	const struct worker_request *r = &v->request;
 	struct volume_opening *o = &v->look_up->opening;
 
-	o->opener = r->waits ? OPENER_WAITING : OPENER_IF_FREE;
-	if (v->look_up->stands_by || r->takes_over || (r->declares_lost && !r->waits))
-		o->opener = OPENER_FORCED;
+	o->opener = opener_rules(v->look_up->opener).check;
 	o->timeout_ms = timeout_ms;
 	o->is_refused = o->is_admitted = false;
 	v->retry_at = 0;
@@ -154,18 +160,22 @@ static void report_notes(struct worker_volume *v)
 	}
 }
 
-static void report_wait(struct worker_volume *v, bool is_normal, const char *why)
+void worker_volume_report_wait(struct worker_volume *v, bool is_normal, const char *why)
 {
+	const struct look_up *l = v->look_up;
 	struct hub *hub = &v->worker->hub;
 	char text[CLUSTER_WHY_MAX + 16];
 
-	memcpy(v->why, why, sizeof(v->why));
+	snprintf(v->why, sizeof(v->why), "%s", why);
 	/* first, so that status agrees with a log line as soon as that appears */
 	export_report_wait(v->worker, &v->waiting, is_normal, why);
 	if (!is_normal && !v->notice && hub_notices(hub))
 		v->notice = notice_new(hub_notices(hub), hub->conf, v->name);
 	if (v->notice)
-		notice_set_waiting(&v->notice, hub->conf, v->name, is_normal ? NULL : why);
+		notice_set_waiting(&v->notice, hub->conf, v->name, is_normal ? NULL : why,
+				   l->opener == OPEN_PARKED && !strchr(v->name, '@')
+					   ? &l->opening.volume
+					   : NULL);
 	snprintf(text, sizeof(text), "%s: waiting", why);
 	if (v->request.waits)
 		log_info("%s", why);
@@ -179,6 +189,7 @@ static struct volume_config make_config(struct worker_volume *v)
 {
 	struct volume_config cfg = volume_plan_config(&v->look_up->plan, &v->look_up->conf);
 
+	cfg.opener = v->look_up->opener;
 	cfg.hub = &v->worker->hub;
 	cfg.task = &v->task;
 	return cfg;
@@ -202,16 +213,35 @@ static void begin_wait(struct worker_volume *v)
 		cluster_fail(&l->cl, l->err, "another %s uses volume %s: waiting until it stops",
 			     l->err == -EBUSY ? "host" : "process", cfg.volume);
 	if (strcmp(v->why, l->cl.why))
-		report_wait(v, is_owned || l->err == -EMEDIUMTYPE, l->cl.why);
+		worker_volume_report_wait(v, is_owned || l->err == -EMEDIUMTYPE, l->cl.why);
 	if (l->is_in_service && is_alone(v) && is_plain_standby(v))
 		service_tell("READY=1"); /* the service does its job meanwhile */
 	if (is_owned && l->err == -EBUSY)
-		v->watcher = volume_begin_watch(&w->daemon.loop, &cfg, TAKE_OVER_SILENCE_MS);
+		v->watcher = volume_begin_watch(&w->daemon.loop, &cfg);
 	if (!v->watcher)
 		v->retry_at = w->retry_at =
 			max_u64(daemon_now(&w->daemon) + RETRY_NS, w->retry_at + RETRY_GAP_NS);
 	set_phase(v, PHASE_WAITING);
 	loop_task_wake(&v->task);
+}
+
+static bool has_parked_clients(struct worker_volume *v)
+{
+	return intake_find_parked(&v->demand.intake, &(struct xbd_uuid){0});
+}
+
+static void follow_intake(struct worker_volume *v)
+{
+	struct look_up *l = v->look_up;
+	enum volume_opener before = l->opener;
+	struct xbd_uuid volume;
+
+	l->opener = intake_find_parked(&v->demand.intake, &volume) ? OPEN_PARKED
+								   : choose_opener(&v->request);
+	l->opening.volume = GUARD(PARKED_FOLLOWS_RENAME, true) ? volume : (struct xbd_uuid){0};
+	if (l->opener != before) /* the notice changes */
+		v->why[0] = 0;
+	(void)intake_begin_naming(&v->demand.intake);
 }
 
 static void continue_wait(struct worker_volume *v)
@@ -227,6 +257,8 @@ static void continue_wait(struct worker_volume *v)
 	volume_end_watch(v->watcher);
 	v->watcher = NULL;
 	set_phase(v, PHASE_LOOKING_UP);
+	if (v->request.on_demand)
+		follow_intake(v);
 	err = loop_call_start(&v->worker->hub.calls, &v->look_up->call);
 	if (err)
 		refuse(v, err, err == -ENOMEM ? "out of memory" : "too many open files");
@@ -252,21 +284,16 @@ static void plan_export(struct worker_volume *v)
 		.volume = make_config(v),
 		.export_name = r->export_name ?: r->name,
 		.awaits_promotion = r->waits && !is_alone(v),
-		.awaits_device = r->on_demand && r->takes_over,
-		.parcels = r->on_demand ? &v->demand.parcels : NULL,
+		.parcels = r->on_demand ? &v->demand.intake.ready : NULL,
 		.grants = &v->demand.grants,
+		.admits = r->on_demand ? &v->demand.task : NULL,
 		.ctx = r->ctx,
 		.before_opening = r->hooks ? r->hooks->before_opening : NULL,
 	};
-	cfg->stands_by = l->stands_by;
-	cfg->free_epoch = GUARD(WAITING_YIELDS, yields ? l->opening.epoch : 0);
+	cfg->free_epoch = r->on_demand || GUARD(WAITING_YIELDS, yields) ? l->opening.epoch : 0;
 	cfg->read_only |= r->read_only;
-	if (r->on_demand) {
-		volume_config_offer(cfg);
-		cfg->free_epoch = l->opening.epoch;
-	}
-	if (r->waits && !r->stands_by)
-		cfg->silence_ms = TAKE_OVER_SILENCE_MS;
+	if (l->is_named)
+		intake_admit_named(&v->demand.intake);
 	if (r->declares_lost) /* holds once: a standby looks the volume up again */
 		cfg->digest = 0;
 }
@@ -277,6 +304,10 @@ static void finish_look_up(struct worker_volume *v)
 	struct look_up *l = v->look_up;
 
 	report_notes(v);
+	if (l->opener != OPEN_PARKED && has_parked_clients(v)) { /* they have come meanwhile */
+		begin_look_up(v, l->opening.timeout_ms);
+		return;
+	}
 	if (l->is_worth_waiting) {
 		begin_wait(v);
 		return;
@@ -305,6 +336,7 @@ static void finish_export(struct worker_volume *v)
 
 	v->is_optional &= !v->export->accepts;
 	v->demand.was_open = v->export->accepts;
+	v->demand.is_parked = v->export->vol.is_parked;
 	if (err)
 		snprintf(v->why, sizeof(v->why), "%s", v->export->why);
 	free(v->export);
@@ -316,13 +348,17 @@ static void finish_export(struct worker_volume *v)
 	}
 	/* It waits for a promotion. A single export exits, and its unit restarts it for that. */
 	if (err == -EMEDIUMTYPE && may_restart && v->args.awaits_promotion) {
-		v->look_up->stands_by = v->request.stands_by;
+		v->look_up->opener = choose_opener(&v->request);
 		err = -ERESTART;
 	}
 	/* Waiting exports on several hosts find the volume free at the same time. */
 	if (err == -ERESTART && may_restart) {
 		v->why[0] = 0;
 		begin_look_up(v, timeout_ms);
+	} else if (err && may_restart && !v->demand.was_open && has_parked_clients(v)) {
+		v->look_up->err = cluster_fail(&v->look_up->cl, -EAGAIN, "%s", v->why);
+		v->why[0] = 0;
+		begin_wait(v);
 	} else {
 		end_volume(v, err == -ERESTART && v->is_stopping ? 0 : err);
 	}
@@ -358,7 +394,7 @@ void worker_volume_stop(struct worker_volume *v)
 	XBD_ASSERT(v->phase != PHASE_FAILED);
 	v->is_stopping = true;
 	if (v->export && v->request.on_demand && export_has_connections(v->export))
-		export_begin_parking(v->export, EXPORT_STOP_MS, false);
+		export_begin_parking(v->export, EXPORT_STOP_MS, PARKING_INSISTS);
 	else if (v->export)
 		export_stop(v->export);
 	loop_task_wake(&v->task);
@@ -376,7 +412,7 @@ enum worker_state worker_volume_state(const struct worker_volume *v)
 		return v->why[0] ? WORKER_WAITING : WORKER_STARTING;
 	if (volume_is_fenced(&x->vol))
 		return WORKER_FENCED;
-	return x->vol.cfg->stands_by ? WORKER_STANDBY : WORKER_READY;
+	return x->vol.stands_by ? WORKER_STANDBY : WORKER_READY;
 }
 
 /* A directory stands for a socket in it. A path that is cut here is too long for a socket. */
@@ -416,10 +452,7 @@ static bool make_look_up(struct worker_volume *v)
 	if (v->request.on_demand)
 		choose_lent_key(&l->conf.export, *owner ? owner : v->label);
 	l->waits = v->request.waits;
-	l->takes_over = v->request.takes_over;
-	l->on_demand = v->request.on_demand;
-	l->prefers_copy = v->request.was_open;
-	l->stands_by = v->request.stands_by;
+	l->opener = choose_opener(&v->request);
 	l->declares_lost = v->request.declares_lost;
 	/* The unit of a deleted volume must not block the boot: it fails and retries. */
 	l->needs_record = is_alone(v) && getenv("NOTIFY_SOCKET");
@@ -439,7 +472,7 @@ bool worker_volume_add(struct worker *w, const struct worker_request *r,
 	view_plan_label(r->name, v->label);
 	v->log.name = v->label;
 	v->waiting = (struct waiting){w->cfg.conf->run_dir, v->label};
-	list_init(&v->demand.parcels);
+	intake_init(&v->demand.intake);
 	loop_task_init(&v->task, &w->tasks, run_volume);
 	if (!given && !make_look_up(v)) {
 		free(v);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Clients outlive the export, so each writer has a record of when it could last write. A vhost-user
- * guest carries its own. Those of NBD clients are files in RUN_DIR/export-VOLUME.writers, one for
- * each, which a standby and an owner on the same host share.
+ * The records of NBD clients (engine/block/writer.h) are files in RUN_DIR/export-VOLUME.writers,
+ * one for each, which a standby and an owner on the same host share.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -24,7 +23,8 @@ struct writer_file {
 	struct writer_record record;
 };
 
-#define HEADER_BYTES offsetof(struct writer_file, record.epoch)
+#define HEADER_BYTES sizeof(struct writer_file)
+#define FILE_BYTES   (HEADER_BYTES + sizeof(uint32_t[XBD_SHARDS_MAX]))
 
 void export_save_writer(const struct export *x, struct writer_record *r)
 {
@@ -33,25 +33,6 @@ void export_save_writer(const struct export *x, struct writer_record *r)
 	r->nshards = x->vol.cfg->nshards;
 	r->volume = x->vol.cfg->uuid;
 	r->line = x->line.id;
-}
-
-/* The line also ends if another host only had the volume, as an idle standby does. */
-bool export_is_old_writer(const struct export *x, const struct writer_record *r)
-{
-	if (!uuid_equal(&r->volume, &x->vol.cfg->uuid))
-		return true;
-	if (r->line && r->line == x->line.id)
-		return false;
-	for (uint32_t i = 0; i < x->vol.cfg->nshards; i++)
-		if (volume_was_written_after(&x->vol, i, i < r->nshards ? r->epoch[i] : 0))
-			return true;
-	return false;
-}
-
-bool export_inherit_writer(struct export *x, const struct writer_record *r)
-{
-	return uuid_equal(&r->volume, &x->vol.cfg->uuid) &&
-	       volume_inherit_writer(&x->vol, r->epoch, r->nshards);
 }
 
 /* Of the directory if `name` is "". */
@@ -81,12 +62,12 @@ static bool read_file(const struct export *x, const char *name, struct writer_fi
 			log_file_error(x, "read", path, -errno);
 		return false;
 	}
-	n = read(fd, f, sizeof(*f));
+	n = read(fd, f, FILE_BYTES);
 	close(fd);
 	if (n < (ssize_t)HEADER_BYTES)
 		memset(f, 0, HEADER_BYTES);
 	else if ((size_t)n < HEADER_BYTES + f->record.nshards * sizeof(f->record.epoch[0]))
-		memset(&f->record, 0, offsetof(struct writer_record, epoch));
+		memset(&f->record, 0, sizeof(f->record));
 	return true;
 }
 
@@ -113,7 +94,7 @@ static int open_directory(const struct export *x)
 static void write_file(const struct export *x, const char *name, const struct nbd_process *process,
 		       bool is_old)
 {
-	struct writer_file *f = calloc(1, sizeof(*f));
+	struct writer_file *f = calloc(1, HEADER_BYTES + x->vol.cfg->nshards * sizeof(uint32_t));
 	int dir = f ? open_directory(x) : -ENOMEM;
 	struct new_file out;
 	int err = dir < 0 ? dir : file_begin(&out, dir, name, NULL, 0644);
@@ -165,7 +146,7 @@ static void visit_files(struct export *x, visit_fn *visit)
 	n = scandir(path, &entries, NULL, NULL);
 	if (n < 0)
 		return;
-	f = malloc(sizeof(*f));
+	f = malloc(FILE_BYTES);
 	for (int i = 0; i < n; i++) {
 		const char *name = entries[i]->d_name;
 
@@ -183,23 +164,25 @@ static void visit_files(struct export *x, visit_fn *visit)
 
 static void inherit_file(struct export *x, const char *name, const struct writer_file *f)
 {
-	(void)export_inherit_writer(x, &f->record);
+	handover_expect_writer(&x->vol.handover, x->vol.co, &f->record);
 }
 
 void export_adopt_writers(struct export *x)
 {
-	visit_files(x, inherit_file);
+	if (x->vol.co)
+		visit_files(x, inherit_file);
 }
 
 static void update_file(struct export *x, const char *name, const struct writer_file *f)
 {
 	if (f->record.nshards)
-		write_file(x, name, &f->process, export_is_old_writer(x, &f->record));
+		write_file(x, name, &f->process,
+			   writer_judge(&f->record, &x->vol.blk.history) == WRITER_OLD);
 }
 
 void export_update_writers(struct export *x)
 {
-	if (x->vol.co && !volume_is_fenced(&x->vol))
+	if (x->vol.co && x->vol.blk.history.is_known && !volume_is_fenced(&x->vol))
 		visit_files(x, update_file);
 }
 
@@ -208,26 +191,13 @@ void export_prune_writers(struct export *x)
 	visit_files(x, NULL);
 }
 
-/* Only the owner knows who has written. Elsewhere, the client is judged again after the handover.
- */
-static enum nbd_writer judge_record(struct export *x, const struct writer_record *r)
+void export_recall_writer(struct export *x, const struct nbd_identity *id, struct blk_channel *ch)
 {
-	if (!r->nshards)
-		return NBD_WRITER_OLD;
-	if (x->vol.handover.role == HANDOVER_STANDBY)
-		return export_inherit_writer(x, r) ? NBD_WRITER_CURRENT : NBD_WRITER_NEW;
-	return export_is_old_writer(x, r) ? NBD_WRITER_OLD : NBD_WRITER_CURRENT;
-}
+	struct writer_file *f = malloc(FILE_BYTES);
 
-enum nbd_writer export_recall_writer(struct export *x, const struct nbd_identity *id)
-{
-	struct writer_file *f = malloc(sizeof(*f));
-	enum nbd_writer writer = f ? NBD_WRITER_NEW : NBD_WRITER_OLD;
-
-	if (f && read_file(x, id->name, f) && nbd_process_is_same(&f->process, &id->process))
-		writer = judge_record(x, &f->record);
+	if (!f || (read_file(x, id->name, f) && nbd_process_is_same(&f->process, &id->process)))
+		blk_channel_adopt_writer(ch, f ? &f->record : NULL);
 	free(f);
-	return writer;
 }
 
 void export_remember_writer(struct export *x, const struct nbd_identity *id, enum nbd_writer writer)

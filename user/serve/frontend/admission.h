@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * A connection that the portal has authenticated, in its parcel, and the grants that a worker
- * checks it against: {"number", "shared", "clients": {NAME: since}}. See proto/service.md.
+ * checks it against. See proto/service.md.
  */
 #ifndef XBD_FRONTEND_ADMISSION_H
 #define XBD_FRONTEND_ADMISSION_H
@@ -10,7 +10,7 @@
 
 #include "base/name.h"
 #include "serve/frontend/nbd/tls.h"
-#include "sys/io/parcel.h"
+#include "sys/io/parcel_fields.h"
 
 struct admission {
 	char client[XBD_NAME_MAX + 1]; /* "" = it has not come through the portal */
@@ -20,6 +20,20 @@ struct admission {
 	uint8_t key[NBD_TLS_KEY_BYTES];
 };
 
+#define ADMITTED_FIELDS(X)                                                                         \
+	X(text, client, "client", REQUIRED)                                                        \
+	X(number, since, "since", REQUIRED)                                                        \
+	X(flag, is_shared, "shared", REQUIRED)                                                     \
+	X(text, key, "key", REQUIRED)
+PARCEL_OBJECT(admitted, ADMITTED_FIELDS)
+
+/* clients: {NAME: since}. Zeroes admit nobody. */
+#define GRANTS_FIELDS(X)                                                                           \
+	X(number, number, "number", REQUIRED)                                                      \
+	X(flag, is_shared, "shared", REQUIRED)                                                     \
+	X(json, clients, "clients", REQUIRED)
+PARCEL_OBJECT(grants, GRANTS_FIELDS)
+
 /* Adds it to the entry of a connection. Returns 0, or -1 if memory is exhausted. */
 static inline int admission_save(const struct admission *a, json_t *entry)
 {
@@ -27,25 +41,32 @@ static inline int admission_save(const struct admission *a, json_t *entry)
 
 	if (a->uses_tls)
 		OPENSSL_buf2hexstr_ex(hex, sizeof(hex), NULL, a->key, sizeof(a->key), 0);
-	return json_object_update_new(entry, json_pack("{s:s, s:I, s:b, s:s}", "client", a->client,
-						       "since", (json_int_t)a->since, "shared",
-						       a->is_shared, "key", hex));
+	return json_object_update_new(entry,
+				      admitted_write(&(struct admitted){.client = a->client,
+									.since = a->since,
+									.is_shared = a->is_shared,
+									.key = hex}));
 }
 
+/* An incomplete one matches no grant. */
 static inline void admission_restore(struct admission *a, const json_t *entry)
 {
-	*a = (struct admission){.since = parcel_number(entry, "since"),
-				.is_shared = parcel_flag(entry, "shared"),
-				.uses_tls = *get_text(entry, "key")};
-	snprintf(a->client, sizeof(a->client), "%s", get_text(entry, "client"));
+	struct admitted s;
+	bool is_complete = admitted_read(&s, entry);
+
+	*a = (struct admission){.since = is_complete ? s.since : UINT64_MAX,
+				.is_shared = s.is_shared,
+				.uses_tls = *s.key};
+	snprintf(a->client, sizeof(a->client), "%s", s.client);
 	if (a->uses_tls)
-		OPENSSL_hexstr2buf_ex(a->key, sizeof(a->key), NULL, get_text(entry, "key"), 0);
+		OPENSSL_hexstr2buf_ex(a->key, sizeof(a->key), NULL, s.key, 0);
 }
 
-static inline bool admission_is_revoked(const struct admission *a, const json_t *grants)
+static inline bool admission_is_revoked(const struct admission *a, const struct grants *g)
 {
-	return *a->client &&
-	       parcel_number(json_object_get(grants, "clients"), a->client) != a->since;
+	const json_t *since = json_object_get(g->clients, a->client);
+
+	return *a->client && (!since || parcel_read_number(since) != a->since);
 }
 
 /* state: "active" or "standby" for NVMe, else "nbd". */

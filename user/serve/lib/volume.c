@@ -204,7 +204,7 @@ static int start_volume(struct xbd_volume *v, const char *name)
 	v->config.program = program_invocation_short_name;
 	v->config.admin_optional = true;
 	v->config.no_admin = v->is_scratch;
-	v->config.waits = defer;
+	v->config.opener = defer ? OPEN_DEFERRED : OPEN_IF_FREE;
 	v->config.buffer_bytes = POOL_BYTES;
 	err = volume_open(&v->vol, loop, &v->config, &client_callbacks, v);
 	if (!err && v->group)

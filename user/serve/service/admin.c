@@ -25,7 +25,7 @@ static json_t *handle_status(void *ctx, const json_t *req)
 		offered += offer_listens(o);
 		if (o->is_listed && !offer_listens(o) && (o->foreign_ns || o->has_warned))
 			json_array_append_new(yielded, json_string(o->label));
-		if (o->worker)
+		if (offer_worker(o))
 			json_array_append_new(open, json_string(o->label));
 	}
 	json_object_update_new(reply, json_pack("{s:i, s:o, s:o}", "offered", (int)offered,
@@ -83,8 +83,14 @@ static json_t *handle_open(void *ctx, const json_t *req)
 	    parcel_number(o->refusal, "ms") > parcel_number(req, "first_ms"))
 		return json_copy(o->refusal);
 	if (o && list_is_empty(&o->parcels))
-		offer_request_opening(o, parcel_flag(req, "takes_over") ? "takes_over" : NULL);
+		offer_request_opening(o,
+				      (struct cargo){.takes_over = parcel_flag(req, "takes_over")});
 	return json_pack("{s:b}", "offered", o != NULL);
+}
+
+static uint64_t stayed_ms(const struct offer *o)
+{
+	return o->assignment.stayed_ns / NS_MS;
 }
 
 static json_t *handle_yield(void *ctx, const json_t *req)
@@ -93,10 +99,10 @@ static json_t *handle_yield(void *ctx, const json_t *req)
 	struct offer *o = offer_get(s, get_text(req, "volume"));
 
 	if (o && offer_is_in_use(o)) {
-		if (!may_wait(req) || o->stayed_ms >= parcel_number(req, "since_ms") + LEAVE_MS)
+		if (!may_wait(req) || stayed_ms(o) >= parcel_number(req, "since_ms") + LEAVE_MS)
 			return json_pack("{s:b}", "in_use", true);
-		if (o->worker && (uint64_t)clock_now_ms() >= o->stayed_ms + LEAVE_MS / 4)
-			workers_order_leave(o, "yield");
+		if ((uint64_t)clock_now_ms() >= stayed_ms(o) + LEAVE_MS / 4)
+			workers_order_leave(o, ORDER_YIELD, 0);
 		return admin_later;
 	}
 	if (o)
@@ -116,9 +122,9 @@ static json_t *handle_close(void *ctx, const json_t *req)
 	bool is_closing = false;
 
 	FOR_OFFERS (o, (struct service *)ctx)
-		if (o->worker && is_of_volume(o, get_text(req, "volume")) &&
-		    o->stayed_ms < parcel_number(req, "since_ms")) {
-			workers_order_leave(o, "close");
+		if (offer_worker(o) && is_of_volume(o, get_text(req, "volume")) &&
+		    stayed_ms(o) < parcel_number(req, "since_ms")) {
+			workers_order_leave(o, ORDER_CLOSE, 0);
 			is_closing = true;
 		}
 	return is_closing && may_wait(req) ? admin_later : json_object();

@@ -12,23 +12,23 @@
 #define TAGS_MAX     1500u /* they fit in META_LOCK_TEXT_MAX */
 #define REFUSALS_MAX 8u
 
-static void update_offer(struct offer *o, const json_t *published, const json_t *volume)
+/* published: NULL = it no longer is. */
+static void update_offer(struct offer *o, const json_t *all, const json_t *published)
 {
-	json_auto_t *grants = publications_list_grants(published, volume);
-	const json_t *first = json_array_get(json_object_get(volume, "clients"), 0);
-	struct portal *p = &o->service->portal;
+	struct publication p = publication_of(published);
+	json_auto_t *clients = publications_list_grants(all, published);
+	const char *first = json_string_value(json_array_get(p.clients, 0)) ?: "";
 
-	snprintf(o->sole_user, sizeof(o->sole_user), "%s",
-		 volume && !parcel_flag(volume, "shared") ? json_string_value(first) : "");
-	snprintf(o->uuid, sizeof(o->uuid), "%s", get_text(volume, "uuid"));
-	json_object_set(grants, "number", json_object_get(o->grants, "number"));
-	if (json_equal(grants, o->grants))
+	snprintf(o->sole_user, sizeof(o->sole_user), "%s", p.is_shared ? "" : first);
+	snprintf(o->uuid, sizeof(o->uuid), "%s", p.uuid);
+	if (json_equal(clients, o->grants.clients) && p.is_shared == o->grants.is_shared)
 		return;
-	json_object_set_new(grants, "number", json_integer((json_int_t)++p->grants));
-	json_decref(o->grants);
-	o->grants = json_incref(grants);
-	if (o->worker) /* each order has them */
-		offer_request_opening(o, NULL);
+	json_decref(o->grants.clients);
+	o->grants = (struct grants){.number = ++o->service->portal.grants,
+				    .is_shared = p.is_shared,
+				    .clients = json_incref(clients)};
+	if (offer_worker(o)) /* each order has them */
+		offer_request_opening(o, (struct cargo){0});
 }
 
 void grants_apply(struct service *s, json_t *published)
@@ -41,10 +41,10 @@ void grants_apply(struct service *s, json_t *published)
 	s->portal.published = json_incref(published);
 	json_object_foreach(json_object_get(published, "volumes"), uuid, volume)
 	{
-		json_object_set(by_name, get_text(volume, "name"), volume);
+		json_object_set(by_name, publication_of(volume).name, volume);
 	}
 	FOR_OFFERS (o, s)
-		if ((volume = json_object_get(by_name, o->name)) || o->grants)
+		if ((volume = json_object_get(by_name, o->name)) || o->grants.clients)
 			update_offer(o, published, volume);
 	s->portal.has_news = true;
 	s->portal.check_at = 0;
@@ -53,8 +53,7 @@ void grants_apply(struct service *s, json_t *published)
 
 static bool is_confirmed(const struct offer *o)
 {
-	return !o->worker || !o->grants ||
-	       parcel_number(o->paths, "confirmed") == parcel_number(o->grants, "number");
+	return !offer_worker(o) || o->confirmed == o->grants.number;
 }
 
 /* *room: how many more tags the report takes. NULL = there are none. */
@@ -64,7 +63,7 @@ static json_t *tag_paths(const struct service *s, const char *state, unsigned *r
 	size_t n = 0;
 
 	FOR_OFFERS (o, s)
-		FOR_ITEMS (path, json_object_get(o->paths, "paths"))
+		FOR_ITEMS (path, o->paths)
 			if (n < *room && !strcmp(get_text(path, "state"), state))
 				portal_name_path(get_text(path, "client"), o->uuid,
 						 tags + n++ * PORTAL_TAG_LEN);

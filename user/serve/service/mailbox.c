@@ -7,12 +7,9 @@
 #include <poll.h>
 #include <string.h>
 
-#include "serve/export/on_demand.h"
 #include "serve/service/private.h"
 #include "sys/io/clock.h"
 #include "sys/io/service.h"
-
-#define FAILED_NS (250 * NS_MS) /* for a client that reconnects without a pause */
 
 static const char *const store_names[] = {"mailbox-out", "mailbox-in"};
 
@@ -38,66 +35,69 @@ int mailbox_open(struct service *s)
 }
 
 /* NULL: it was a worker of an earlier supervisor. */
-static struct service_worker *find_sender(struct service *s, const json_t *state)
+static struct service_worker *find_sender(struct service *s, const struct news *news)
 {
 	FOR_SERVICE_WORKERS (w, s)
-		if ((uint64_t)w->program.pid == parcel_number(state, "worker"))
+		if ((uint64_t)w->program.pid == news->worker)
 			return w;
 	return NULL;
 }
 
-/* With another serial, a parcel is on its way that opens the volume there again. */
-static void note_closed(struct offer *o, const json_t *state)
+static void note_refusal(struct offer *o, const struct news *news)
 {
-	json_t *refusal = json_object_get(state, "refusal");
-
-	o->is_leaving = false;
 	json_decref(o->refusal);
-	o->refusal = refusal ? json_pack("{s:O, s:O, s:I}", "refusal", refusal, "errno",
-					 json_object_get(state, "errno"), "ms",
-					 (json_int_t)clock_now_ms())
+	o->refusal = *news->refusal
+			     ? json_pack("{s:s, s:I, s:I}", "refusal", news->refusal, "errno",
+					 (json_int_t)news->error, "ms", (json_int_t)clock_now_ms())
 			     : NULL;
-	if (parcel_number(state, "serial") != o->serial)
-		return;
-	workers_unassign(o);
-	offer_mark_open(o, parcel_flag(state, "left_open"));
-	if (parcel_flag(state, "failed"))
-		o->open_at = service_now(o->service) + FAILED_NS;
-	else if (parcel_flag(state, "has_device"))
-		offer_request_opening(o, NULL);
 }
 
-static void note_stay(struct offer *o)
+static void take_report(struct service *s, struct service_worker *w, enum news_kind kind,
+			const struct news *news)
 {
-	o->is_leaving = false;
-	o->next_worker = 0;
-	o->stayed_ms = (uint64_t)clock_now_ms();
+	struct offer *o = offer_find(s, news->volume);
+	struct assignment_event event = {.worker = worker_number(s, w),
+					 .serial = news->serial,
+					 .has_failed = news->has_failed,
+					 .is_left_open = news->is_left_open,
+					 .has_device = news->has_device};
+
+	w->heard_ns = service_now(s);
+	if (kind == NEWS_LOAD)
+		workers_note_load(s, w, news);
+	if (!o || offer_worker(o) != w)
+		return;
+	if (kind == NEWS_PATHS)
+		offer_set_paths(o, news->paths, news->confirmed);
+	if (kind == NEWS_CLOSED)
+		note_refusal(o, news);
+	event.kind = kind == NEWS_CLOSED ? ASSIGNMENT_HAS_CLOSED : ASSIGNMENT_STAYS;
+	if (kind == NEWS_CLOSED || kind == NEWS_STAYS)
+		offer_handle(o, event);
 }
 
 static void take_news(struct service *s, struct parcel *p)
 {
-	const char *news = get_text(p->state, "news"), *volume = get_text(p->state, "volume");
-	struct service_worker *w = find_sender(s, p->state);
-	struct offer *o = offer_find(s, volume);
+	json_auto_t *state = json_incref(p->state);
+	struct service_worker *w;
+	enum news_kind kind;
+	struct news news;
+	struct offer *o;
 
-	if (w)
-		w->heard_ns = service_now(s);
-	if (parcel_number(p->state, "format") != ON_DEMAND_FORMAT) {
+	if (!news_read(&news, state) || news.format != MESSAGE_FORMAT ||
+	    !cargo_read(&(struct cargo){0}, state)) {
 		log_warn("closing the connections that another release has parked");
-	} else if (!strcmp(news, "returned") && (o = offer_get(s, volume))) {
-		if (!visitors_take_back(s, p))
-			reception_take_back(o, p);
+		parcel_free(p);
 		return;
-	} else if (w && !strcmp(news, "load")) {
-		workers_note_load(s, w, p->state);
-	} else if (w && o && o->worker == w && !strcmp(news, "closed")) {
-		note_closed(o, p->state);
-	} else if (w && o && o->worker == w && !strcmp(news, "stays")) {
-		note_stay(o);
-	} else if (w && o && o->worker == w && !strcmp(news, "paths")) {
-		offer_set_paths(o, p->state);
 	}
-	parcel_free(p);
+	kind = message_find_kind(news_words, NEWS_KINDS, news.word);
+	if ((w = find_sender(s, &news)))
+		take_report(s, w, kind, &news);
+	o = kind == NEWS_RETURNED ? offer_get(s, news.volume) : NULL;
+	if (!o)
+		parcel_free(p);
+	else if (!visitors_take_back(s, p, news.refusal))
+		reception_take_back(o, p, news.refusal);
 }
 
 void mailbox_read(struct service *s)
@@ -117,12 +117,12 @@ void mailbox_post_parcels(struct service *s)
 {
 	FOR_OFFERS (o, s)
 		LIST_FOR_EACH_SAFE (struct parcel, p, &o->parcels, link) {
-			if (json_object_get(p->state, "connections") &&
-			    !json_object_update_new(p->state,
-						    json_pack("{s:i, s:s, s:s}", "format",
-							      ON_DEMAND_FORMAT, "news", "returned",
-							      "volume", o->name)))
-				(void)parcel_send(s->mailbox[1], p);
+			const struct news news = {.format = MESSAGE_FORMAT,
+						  .word = news_words[NEWS_RETURNED],
+						  .volume = o->name};
+
+			if (cargo_of(p).connections)
+				(void)message_send(s->mailbox[1], news_write(&news), p);
 			parcel_free(p);
 		}
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 service_policy = declare_dependency(dependencies: base,
-    link_with: static_library('xbd_service_policy', 'policy.c', dependencies: base))
+    link_with: static_library('xbd_service_policy', 'assignment.c', 'policy.c', dependencies: base))
 service_visit_sources = files('publications.c', 'visit.c')
 service = declare_dependency(dependencies: [export, service_policy],
     link_with: static_library('xbd_service', 'catalog.c', 'catalog_clients.c', 'offers.c', 'workers.c', 'reception.c',

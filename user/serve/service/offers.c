@@ -47,7 +47,7 @@ void offer_free(struct offer *o)
 	XBD_ASSERT(!offer_is_in_use(o) && !offer_listens(o));
 	waiting_report(&o->waiting, false, NULL);
 	json_decref(o->refusal);
-	json_decref(o->grants);
+	json_decref(o->grants.clients);
 	json_decref(o->paths);
 	json_object_del(o->service->by_name, o->name);
 	list_remove(&o->link);
@@ -61,25 +61,26 @@ void offer_enqueue(struct offer *o, struct parcel *p)
 		return;
 	if (list_is_empty(&o->parcels))
 		o->queued_ns = service_now(o->service);
-	if (json_object_get(p->state, "parked"))
+	if (cargo_of(p).parked)
 		list_prepend(&o->parcels, &p->link);
 	else
 		list_append(&o->parcels, &p->link);
 	loop_task_wake(&o->service->task);
 }
 
-void offer_request_opening(struct offer *o, const char *flag)
+void offer_request_opening(struct offer *o, struct cargo cargo)
 {
-	if (flag || list_is_empty(&o->parcels))
-		offer_enqueue(o, parcel_new(flag ? json_pack("{s:b}", flag, true) : json_object()));
+	if (cargo.takes_over || cargo.recovers || list_is_empty(&o->parcels))
+		offer_enqueue(o, parcel_new(cargo_write(&cargo)));
 }
 
-void offer_set_paths(struct offer *o, json_t *news)
+void offer_set_paths(struct offer *o, json_t *paths, uint64_t confirmed)
 {
-	if (!o->grants)
+	if (!o->grants.clients)
 		return;
 	json_decref(o->paths);
-	o->paths = json_incref(news);
+	o->paths = json_incref(paths);
+	o->confirmed = confirmed;
 	o->service->portal.has_news = true;
 	loop_task_wake(&o->service->portal.task);
 }
@@ -103,6 +104,26 @@ void offer_mark_open(const struct offer *o, bool is_open)
 	else if (!path_make_dir_of(path) &&
 		 (fd = foreign_open(AT_FDCWD, path, O_WRONLY | O_CREAT, 0600)) >= 0)
 		close(fd);
+}
+
+void offer_handle(struct offer *o, struct assignment_event event)
+{
+	uint64_t now = service_now(o->service);
+	struct service_worker *before = offer_worker(o);
+	struct assignment_effects effects = assignment_step(&o->assignment, &event, now);
+
+	if (!before && offer_worker(o))
+		offer_worker(o)->nvolumes++;
+	if (before && !offer_worker(o)) {
+		before->nvolumes--;
+		before->used_ns = now;
+		offer_set_paths(o, NULL, 0);
+	}
+	if (effects.mark)
+		offer_mark_open(o, effects.mark == MARK_SET);
+	if (effects.reopen && !o->service->daemon.stopping)
+		offer_request_opening(
+			o, (struct cargo){.recovers = effects.reopen == REOPEN_TO_RECOVER});
 }
 
 bool offer_is_marked_open(const struct offer *o)

@@ -218,8 +218,8 @@ static void run_portal(struct loop_task *t)
 
 bool portal_serves(const struct service *s, const struct offer *o)
 {
-	return o && json_object_size(json_object_get(o->grants, "clients")) &&
-	       json_array_size(s->portal.addresses) && !*s->portal.why;
+	return o && json_object_size(o->grants.clients) && json_array_size(s->portal.addresses) &&
+	       !*s->portal.why;
 }
 
 void portal_init(struct service *s)

@@ -6,8 +6,10 @@
 #include "control/admin/admin.h"
 #include "control/query/waiting.h"
 #include "serve/export/client_access.h"
+#include "serve/export/messages.h"
 #include "serve/frontend/nbd/greeter.h"
 #include "serve/frontend/nbd/socket.h"
+#include "serve/service/assignment.h"
 #include "serve/service/catalog.h"
 #include "serve/service/policy.h"
 #include "sys/io/cpu.h"
@@ -42,19 +44,15 @@ struct offer {
 	bool has_warned;
 	unsigned greeters;
 
-	struct list parcels;	       /* for its worker */
-	uint64_t queued_ns;	       /* since when it has some */
-	uint64_t open_at;	       /* after a failure, it is not opened before this time */
-	struct service_worker *worker; /* NULL = it is closed */
-	uint64_t serial;	       /* of the last parcel for that worker */
-	bool is_leaving;	       /* that worker has yet to say whether it closes the volume */
-	uint64_t stayed_ms;	       /* when it last said no */
-	unsigned next_worker;	       /* the number of the one that it moves to; 0 = none */
+	struct list parcels; /* for its worker */
+	uint64_t queued_ns;  /* since when it has some */
+	struct assignment assignment;
 	struct crash_record crashes;
 	json_t *refusal; /* the reply to "open" after its last opening has failed; NULL = none */
 
-	json_t *grants; /* for its worker, see admission.h; NULL = it was never published */
-	json_t *paths;	/* that worker's last news of them */
+	struct grants grants; /* for its worker, with a reference; no `clients` = never published */
+	json_t *paths;	      /* as that worker has last reported them */
+	uint64_t confirmed;   /* likewise: the number of the grants that it obeys */
 	char uuid[XBD_UUID_TEXT];	  /* while it is published */
 	char sole_user[XBD_NAME_MAX + 1]; /* the client that has it to itself, or "" */
 
@@ -155,6 +153,12 @@ static inline unsigned worker_number(const struct service *s, const struct servi
 	return (unsigned)(w - s->worker) + 1;
 }
 
+/* NULL = it is closed. */
+static inline struct service_worker *offer_worker(const struct offer *o)
+{
+	return o->assignment.worker ? &o->service->worker[o->assignment.worker - 1] : NULL;
+}
+
 static inline bool offer_listens(const struct offer *o)
 {
 	return o->socket[SOCKET_NBD].poll;
@@ -162,7 +166,7 @@ static inline bool offer_listens(const struct offer *o)
 
 static inline bool offer_is_in_use(const struct offer *o)
 {
-	return o->worker || o->greeters || !list_is_empty(&o->parcels);
+	return offer_worker(o) || o->greeters || !list_is_empty(&o->parcels);
 }
 
 /* offers.c */
@@ -173,10 +177,11 @@ struct offer *offer_get(struct service *s, const char *name);
 void offer_free(struct offer *o);
 /* Takes the parcel; NULL is fine. */
 void offer_enqueue(struct offer *o, struct parcel *p);
-/* Without a client. flag: NULL, "takes_over", or "recovers" if it may have been left open. */
-void offer_request_opening(struct offer *o, const char *flag);
-/* news: of its worker; NULL = it has none. */
-void offer_set_paths(struct offer *o, json_t *news);
+/* Without a client. */
+void offer_request_opening(struct offer *o, struct cargo cargo);
+void offer_set_paths(struct offer *o, json_t *paths, uint64_t confirmed);
+/* The only way to change its assignment. */
+void offer_handle(struct offer *o, struct assignment_event event);
 /* A file that outlasts a crash of the host says that the volume is open. */
 void offer_mark_open(const struct offer *o, bool is_open);
 bool offer_is_marked_open(const struct offer *o);
@@ -190,11 +195,9 @@ void offer_remove_dead_sockets(const struct offer *o);
 void workers_keep_one(struct service *s);
 /* Passes its parcels on, if a worker can take them. */
 void workers_dispatch(struct offer *o);
-/* order: "yield", "close" or "move". Its parcels wait until the worker has replied. */
-void workers_order_leave(struct offer *o, const char *order);
-/* Its worker has closed it, or has ended. */
-void workers_unassign(struct offer *o);
-void workers_note_load(struct service *s, struct service_worker *w, const json_t *report);
+/* Its parcels wait until the worker has replied. to: the worker that it moves to, or 0. */
+void workers_order_leave(struct offer *o, enum order_kind kind, unsigned to);
+void workers_note_load(struct service *s, struct service_worker *w, const struct news *news);
 /* It parks its connections, and ends. */
 void workers_dismiss(struct service_worker *w);
 /* Dismisses the unused ones, and kills those that hang. */
@@ -204,8 +207,8 @@ void workers_bury(struct service *s, struct service_worker *w);
 
 /* reception.c. All take the descriptor or the parcel. */
 void reception_accept(struct offer *o, enum socket_kind kind, int fd);
-/* A worker has not adopted it. */
-void reception_take_back(struct offer *o, struct parcel *p);
+/* A worker has not adopted it. refusal: "" = it is for the next one. */
+void reception_take_back(struct offer *o, struct parcel *p, const char *refusal);
 void reception_run(struct service *s);
 /* Turns the handshakes in progress into parcels of their offers. */
 void reception_stop(struct service *s);
@@ -222,7 +225,7 @@ void grants_report(struct service *s, bool is_on);
 /* Takes the descriptor. */
 void visitors_accept(struct service *s, enum portal_port port, int fd);
 /* True: it was a connection of the portal that a worker has refused, and is freed. */
-bool visitors_take_back(struct service *s, struct parcel *p);
+bool visitors_take_back(struct service *s, struct parcel *p, const char *refusal);
 void visitors_run(struct service *s);
 void visitors_close(struct service *s);
 

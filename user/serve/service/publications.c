@@ -6,6 +6,15 @@
 #include "serve/frontend/nbd/socket.h"
 #include "sys/config/nets.h"
 
+struct publication publication_of(const json_t *volume)
+{
+	struct publication p;
+
+	if (publication_read(&p, volume))
+		return p;
+	return (struct publication){.name = "", .uuid = "", .rank = (uint64_t)-1};
+}
+
 bool publications_find_client(const json_t *p, const char *key, const char *value,
 			      struct meta_client *out)
 {
@@ -29,7 +38,7 @@ const json_t *publications_find_volume(const json_t *p, const char *name)
 
 	json_object_foreach(json_object_get(p, "volumes"), uuid, volume)
 	{
-		if (!strcmp(get_text(volume, "name"), name))
+		if (!strcmp(publication_of(volume).name, name))
 			return volume;
 	}
 	return NULL;
@@ -37,21 +46,19 @@ const json_t *publications_find_volume(const json_t *p, const char *name)
 
 int publications_rank(const json_t *volume)
 {
-	return volume ? (int)json_integer_value(json_object_get(volume, "rank")) : -1;
+	return (int)publication_of(volume).rank;
 }
 
 json_t *publications_list_grants(const json_t *p, const json_t *volume)
 {
-	const json_t *names =
-		publications_rank(volume) < 0 ? NULL : json_object_get(volume, "clients");
+	const json_t *names = publications_rank(volume) < 0 ? NULL : publication_of(volume).clients;
 	json_t *clients = json_object();
 	struct meta_client c;
 
 	FOR_ITEMS (name, names)
 		if (publications_find_client(p, "name", json_string_value(name), &c))
 			json_object_set_new(clients, c.name, json_integer((json_int_t)c.since));
-	return json_pack("{s:b, s:o}", "shared", json_is_true(json_object_get(volume, "shared")),
-			 "clients", clients);
+	return clients;
 }
 
 /* addresses: each as ADDRESS/BITS. False: none has the family of `local`. */
@@ -81,7 +88,7 @@ static bool choose_address(const json_t *addresses, const struct sockaddr_storag
 static size_t add_ports(const json_t *p, const json_t *volume, const struct sockaddr_storage *local,
 			struct nvme_port *ports)
 {
-	const json_t *standbys = json_object_get(volume, "standbys");
+	const json_t *standbys = publication_of(volume).standbys;
 	char own[NBD_HOST_TEXT];
 	size_t n = 0;
 
@@ -93,7 +100,7 @@ static size_t add_ports(const json_t *p, const json_t *volume, const struct sock
 		struct nvme_port *port = &ports[n];
 
 		snprintf(port->subsystem, sizeof(port->subsystem), NVME_UUID_NQN "%s",
-			 get_text(volume, "uuid"));
+			 publication_of(volume).uuid);
 		port->id = (uint16_t)(i + 1);
 		if ((int)i == publications_rank(volume))
 			snprintf(port->address, sizeof(port->address), "%s", own);
@@ -116,7 +123,7 @@ struct nvme_port *publications_list_ports(const json_t *p, const struct meta_cli
 	json_object_foreach(volumes, uuid, volume)
 	{
 		if (meta_grant_find_client(volume, client->name) >= 0)
-			max += json_array_size(json_object_get(volume, "standbys"));
+			max += json_array_size(publication_of(volume).standbys);
 	}
 	ports = calloc(max, sizeof(*ports));
 	*n = 0;

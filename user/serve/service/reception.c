@@ -7,8 +7,6 @@
 #include "control/query/clients.h"
 #include "serve/service/private.h"
 
-#define REFUSED_NS (5 * NS_S) /* a guest that reconnects by itself has come again by then */
-
 struct greeter {
 	struct list_node link;
 	struct offer *offer; /* of the socket */
@@ -38,7 +36,7 @@ static void note_readable(void *greeter)
 	loop_task_wake(&g->offer->service->task);
 }
 
-static void add_greeter(struct offer *o, const struct nbd_greeter *nbd, json_t *refusal)
+static void add_greeter(struct offer *o, const struct nbd_greeter *nbd, const char *refusal)
 {
 	struct greeter *g = malloc(sizeof(*g));
 	struct service *s = o->service;
@@ -54,7 +52,7 @@ static void add_greeter(struct offer *o, const struct nbd_greeter *nbd, json_t *
 		return;
 	}
 	g->until_ns = service_now(s) + s->conf.export.handshake_ms * NS_MS;
-	g->refusal = json_incref(refusal);
+	g->refusal = *refusal ? json_string(refusal) : NULL;
 	o->greeters++;
 	list_append(&s->greeters, &g->link);
 }
@@ -80,7 +78,7 @@ static void enqueue_connection(struct offer *o, struct parcel *p, json_t *entry)
 
 static void enqueue_greeter(struct offer *o, const struct greeter *g)
 {
-	struct parcel *p = parcel_new(json_pack("{s:b}", "greeted", true));
+	struct parcel *p = parcel_new(cargo_write(&(struct cargo){.is_greeted = true}));
 
 	if (p)
 		enqueue_connection(o, p, nbd_greeter_save(&g->nbd, p));
@@ -122,7 +120,7 @@ void reception_accept(struct offer *o, enum socket_kind kind, int fd)
 		return;
 	}
 	if (kind == SOCKET_NBD) {
-		add_greeter(o, &nbd, NULL);
+		add_greeter(o, &nbd, "");
 		return;
 	}
 	if (explain_sole_user(o, why))
@@ -143,18 +141,17 @@ static struct offer *get_volume(struct offer *o)
 }
 
 /* Only the handshake of NBD can tell a local client why. */
-void reception_take_back(struct offer *o, struct parcel *p)
+void reception_take_back(struct offer *o, struct parcel *p, const char *refusal)
 {
-	const json_t *entry = json_array_get(json_object_get(p->state, "connections"), 0);
-	json_t *refusal = json_object_get(p->state, "refusal");
+	const json_t *entry = json_array_get(cargo_of(p).connections, 0);
 	struct offer *volume = get_volume(o);
 	struct nbd_greeter nbd;
 
-	if (parcel_flag(p->state, "greeted")) {
+	if (cargo_of(p).is_greeted) {
 		if (volume && nbd_greeter_restore(&nbd, p, entry))
 			add_greeter(volume, &nbd, refusal);
-	} else if (refusal) {
-		report_refusal(o, get_text(p->state, "refusal"));
+	} else if (*refusal) {
+		report_refusal(o, refusal);
 	} else {
 		offer_enqueue(o, p);
 		return;

@@ -97,7 +97,7 @@ static void run_offer(struct offer *o)
 		waiting_report(&o->waiting, false, NULL);
 	}
 	if (!o->is_listed && !offer_is_in_use(o) && !offer_listens(o) && !o->refused_until &&
-	    now >= o->listen_at && now >= o->open_at &&
+	    now >= o->listen_at && now >= o->assignment.open_at &&
 	    (!o->crashes.count || now - o->crashes.last_ns >= POLICY_MEMORY_NS))
 		offer_free(o);
 }

@@ -5,6 +5,7 @@
  *
  * Each file calls only those listed before it:
  *   policy      sans-I/O: which worker gets a volume, and when there is another
+ *   assignment  sans-I/O: which one has it, while orders and news cross
  *   catalog     follows the metadata
  *   offers      the table of volumes and snapshots
  *   workers     their processes, and the orders for them

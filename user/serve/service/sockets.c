@@ -91,11 +91,11 @@ static bool has_device(const struct offer *o)
 
 static void begin_offering(struct offer *o)
 {
-	if (o->worker)
+	if (offer_worker(o))
 		return;
 	offer_remove_dead_sockets(o);
 	if (offer_is_marked_open(o) || has_device(o))
-		offer_request_opening(o, "recovers");
+		offer_request_opening(o, (struct cargo){.recovers = true});
 }
 
 static int open_sockets(struct offer *o, char why[UNIX_WHY])
@@ -121,7 +121,7 @@ static void try_to_listen(struct offer *o)
 	int err;
 
 	o->listen_at = now + CHECK_NS;
-	if (!o->worker && offer_is_foreign(o))
+	if (!offer_worker(o) && offer_is_foreign(o))
 		o->foreign_ns = now;
 	if (o->foreign_ns && now - o->foreign_ns < ABSENT_NS)
 		return;

@@ -50,9 +50,9 @@ static bool admit_to_volume(struct visit *v, const json_t *volume)
 
 	if (rank < 0)
 		return refuse(v, "this host is no standby of the volume");
-	snprintf(v->volume, sizeof(v->volume), "%s", get_text(volume, "name"));
-	snprintf(v->uuid, sizeof(v->uuid), "%s", get_text(volume, "uuid"));
-	v->admission.is_shared = parcel_flag(volume, "shared");
+	snprintf(v->volume, sizeof(v->volume), "%s", publication_of(volume).name);
+	snprintf(v->uuid, sizeof(v->uuid), "%s", publication_of(volume).uuid);
+	v->admission.is_shared = publication_of(volume).is_shared;
 	v->controller = (uint16_t)((unsigned)rank * CONTROLLERS_PER_HOST + 1 +
 				   v->number % (CONTROLLERS_PER_HOST - CONTROLLER_RESERVED));
 	return true;

@@ -293,14 +293,14 @@ static void add_refused_visitor(struct service *s, int fd, const json_t *entry, 
 		free_visitor(s, v);
 }
 
-bool visitors_take_back(struct service *s, struct parcel *p)
+bool visitors_take_back(struct service *s, struct parcel *p, const char *refusal)
 {
-	const json_t *entry = json_array_get(json_object_get(p->state, "connections"), 0);
-	const char *why = get_text(p->state, "refusal");
+	const json_t *entry = json_array_get(cargo_of(p).connections, 0);
+	struct connection c;
 
-	if (!*why || !*get_text(entry, "client"))
+	if (!*refusal || !connection_read(&c, entry) || !*c.client)
 		return false;
-	add_refused_visitor(s, parcel_take_fd(p, entry, "socket"), entry, why);
+	add_refused_visitor(s, parcel_take_fd(p, entry, "socket"), entry, refusal);
 	parcel_free(p);
 	return true;
 }

@@ -131,7 +131,8 @@ void workers_keep_one(struct service *s)
 static struct service_worker *choose_worker(const struct offer *o)
 {
 	struct service *s = o->service;
-	struct service_worker *next = o->next_worker ? &s->worker[o->next_worker - 1] : NULL;
+	unsigned number = o->assignment.next_worker;
+	struct service_worker *next = number ? &s->worker[number - 1] : NULL;
 	unsigned group = allows_one_worker(s) ? 0 : policy_find_group(&o->crashes, service_now(s));
 
 	if (next && next->program.pid && !next->is_leaving && next->group == group)
@@ -139,26 +140,20 @@ static struct service_worker *choose_worker(const struct offer *o)
 	return choose_in_group(s, group);
 }
 
-static int send_order(struct offer *o, struct service_worker *w, struct parcel *p,
-		      const char *order)
+/* p may be NULL. */
+static int send_order(struct offer *o, struct service_worker *w, const struct parcel *p,
+		      enum order_kind kind)
 {
-	int err = json_object_update_new(p->state,
-					 json_pack("{s:s, s:s, s:I, s:O?}", "order", order,
-						   "volume", o->name, "serial",
-						   (json_int_t)o->serial + 1, "grants", o->grants))
-			  ? -ENOMEM
-			  : parcel_send(w->channel, p);
+	json_auto_t *grants = o->grants.clients ? grants_write(&o->grants) : NULL;
+	const struct order order = {.word = order_words[kind],
+				    .volume = o->name,
+				    .serial = o->assignment.serial + 1,
+				    .grants = grants};
+	int err = !grants && o->grants.clients ? -ENOMEM
+					       : message_send(w->channel, order_write(&order), p);
 
 	w->is_leaving |= err == -EPIPE;
 	return err;
-}
-
-static void assign_offer(struct offer *o, struct service_worker *w)
-{
-	o->worker = w;
-	o->next_worker = 0;
-	w->nvolumes++;
-	offer_mark_open(o, true);
 }
 
 static void report_delay(struct offer *o, bool is_paused)
@@ -178,42 +173,30 @@ void workers_dispatch(struct offer *o)
 {
 	uint64_t now = service_now(o->service);
 	bool is_paused = now < policy_find_pause_end(&o->crashes);
-	struct service_worker *w = o->worker;
+	struct service_worker *w = offer_worker(o);
+	bool may_send = assignment_may_send(&o->assignment, now);
 
-	if (list_is_empty(&o->parcels) || (!w && now < o->open_at))
+	if (list_is_empty(&o->parcels) || (!w && !may_send))
 		return;
 	if (!w && !is_paused)
 		w = choose_worker(o);
 	LIST_FOR_EACH_SAFE (struct parcel, p, &o->parcels, link) {
-		if (!w || w->is_leaving || o->is_leaving || send_order(o, w, p, "open")) {
+		if (!w || w->is_leaving || !may_send || send_order(o, w, p, ORDER_OPEN)) {
 			report_delay(o, is_paused);
 			return;
 		}
 		waiting_report(&o->waiting, false, NULL); /* the worker reports from now on */
-		o->serial++;
 		parcel_free(p);
-		if (!o->worker)
-			assign_offer(o, w);
+		offer_handle(o, (struct assignment_event){.kind = ASSIGNMENT_SENT_OPEN,
+							  .worker = worker_number(o->service, w)});
 	}
 }
 
-void workers_order_leave(struct offer *o, const char *order)
+void workers_order_leave(struct offer *o, enum order_kind kind, unsigned to)
 {
-	struct parcel *p = o->is_leaving ? NULL : parcel_new(json_object());
-
-	XBD_ASSERT(o->worker);
-	if (p)
-		o->is_leaving = !send_order(o, o->worker, p, order);
-	parcel_free(p);
-}
-
-void workers_unassign(struct offer *o)
-{
-	o->worker->nvolumes--;
-	o->worker->used_ns = service_now(o->service);
-	o->worker = NULL;
-	o->is_leaving = false;
-	offer_set_paths(o, NULL);
+	if (o->assignment.state == ASSIGNMENT_OPEN && !send_order(o, offer_worker(o), NULL, kind))
+		offer_handle(
+			o, (struct assignment_event){.kind = ASSIGNMENT_SENT_LEAVE, .worker = to});
 }
 
 static void measure_cpus(struct service *s)
@@ -241,23 +224,20 @@ static void move_half(struct service *s, const json_t *active, struct service_wo
 	for (size_t i = 1; i < json_array_size(active); i += 2) {
 		struct offer *o = offer_find(s, json_string_value(json_array_get(active, i)) ?: "");
 
-		if (!o || o->worker != from)
-			continue;
-		o->next_worker = worker_number(s, to);
-		workers_order_leave(o, "move");
+		if (o && offer_worker(o) == from)
+			workers_order_leave(o, ORDER_MOVE, worker_number(s, to));
 	}
 }
 
-void workers_note_load(struct service *s, struct service_worker *w, const json_t *report)
+void workers_note_load(struct service *s, struct service_worker *w, const struct news *news)
 {
-	const json_t *active = json_object_get(report, "active");
 	struct service_worker *to = NULL;
 	unsigned busy = 0;
 	struct group g;
 	int index;
 
-	policy_note_load(&w->load, (unsigned)parcel_number(report, "percent"),
-			 (unsigned)json_array_size(active));
+	policy_note_load(&w->load, (unsigned)news->percent,
+			 (unsigned)json_array_size(news->active));
 	if (!w->load.busy_reports || w->group || w->is_leaving || allows_one_worker(s))
 		return;
 	measure_cpus(s);
@@ -268,7 +248,7 @@ void workers_note_load(struct service *s, struct service_worker *w, const json_t
 	if (service_now(s) >= s->relieve_at && index != POLICY_NO_WORKER)
 		to = index == POLICY_NEW_WORKER ? start_worker(s, 0) : g.at[index];
 	if (to)
-		move_half(s, active, w, to);
+		move_half(s, news->active, w, to);
 }
 
 void workers_dismiss(struct service_worker *w)
@@ -303,7 +283,7 @@ static void note_crash(struct service *s, struct service_worker *w)
 	unsigned n = 0;
 
 	FOR_OFFERS (o, s)
-		if (o->worker == w && records)
+		if (offer_worker(o) == w && records)
 			records[n++] = &o->crashes;
 	policy_note_crash(records, n, service_now(s), &s->last_group);
 	free(records);
@@ -338,14 +318,12 @@ void workers_bury(struct service *s, struct service_worker *w)
 	if (has_failed && !w->nvolumes) /* it may be unable to start */
 		s->start_at = service_now(s) + RETRY_NS / 4;
 	FOR_OFFERS (o, s) {
-		if (o->worker != w)
+		if (offer_worker(o) != w)
 			continue;
-		workers_unassign(o);
+		offer_handle(o, (struct assignment_event){.kind = ASSIGNMENT_WORKER_ENDED,
+							  .worker = worker_number(s, w),
+							  .has_failed = has_failed});
 		offer_remove_dead_sockets(o);
-		if (!has_failed)
-			offer_mark_open(o, false);
-		else if (!is_stopping)
-			offer_request_opening(o, "recovers");
 		if (has_failed && o->crashes.group && !is_stopping)
 			log_warn("%s was in %u crashes: it is isolated from the other volumes",
 				 o->name, o->crashes.count);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 block_memory = static_library('block_memory', 'memory.c', dependencies: [block, io])
 null_frontend = files('null_frontend.c')
-foreach name : ['requests', 'hold', 'order', 'limit', 'merge', 'turns']
+foreach name : ['requests', 'hold', 'order', 'limit', 'merge', 'turns', 'writer']
     test('block-' + name,
         executable('test_block_' + name, 'test_' + name + '.c', null_frontend, link_with: block_memory,
             dependencies: [block, io, dep_cmocka]),

@@ -28,6 +28,10 @@ test('export-clients',
     executable('test_export_clients', 'test_clients.c', include_directories: inc,
         dependencies: [clients, dep_cmocka]),
     suite: 'unit')
+test('export-demand', executable('test_export_demand', 'test_demand.c', dependencies: [export, dep_cmocka]),
+    suite: 'unit')
+test('export-messages', executable('test_export_messages', 'test_messages.c', dependencies: [export, dep_cmocka]),
+    args: meson.project_source_root() / 'proto/vectors/parcel-1.json', suite: 'unit')
 foreach name : ['streams_copy_snapshots', 'streams_resume_or_are_refused', 'copies_keep_the_sector_size',
     'a_forgotten_move_blocks_no_other']
     test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 180,

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: BSD-2-Clause
-test('service-policy',
-    executable('test_service_policy', 'test_policy.c', include_directories: inc,
-        dependencies: [service_policy, dep_cmocka]),
-    suite: 'unit')
+foreach name : ['assignment', 'policy']
+    test('service-' + name,
+        executable('test_service_' + name, 'test_' + name + '.c', include_directories: inc,
+            dependencies: [service_policy, dep_cmocka]),
+        suite: 'unit')
+endforeach
 test('service-visit', executable('test_service_visit', 'test_visit.c', dependencies: [service, nvme_host, dep_cmocka]),
     suite: 'unit')
 foreach name : ['volumes_open_on_demand', 'crashes_stay_local', 'clients_stay_connected', 'a_mirror_fails_over',

@@ -2,6 +2,7 @@
 #include "engine/coordinator/liveness/rest.h"
 
 #include "engine/coordinator/state/awake.h"
+#include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/memory.h"
 #include "engine/coordinator/state/slots.h"
 
@@ -116,4 +117,17 @@ uint64_t co_rest_tell(const struct co *co, uint8_t node)
 	if (!co_rests(co) || !co->batch[node].knows_rest)
 		return 0;
 	return co->rest_every_ns / NS_MS + LATE_MS;
+}
+
+void co_rest_announce(struct co_shard *sh)
+{
+	FOR_SLOTS (sh, i)
+		if (co_has_promised(&sh->replica[i]))
+			co_send_to(sh, bit8(i),
+				   &(struct xbd_send){.type = XBD_T_LEASE,
+						      .sender = XBD_SLOT_NONE,
+						      .shard = sh->id,
+						      .ver = co_new_request_number(sh),
+						      .ver2 = sh->co->rest_every_ns / NS_MS +
+							      LATE_MS});
 }

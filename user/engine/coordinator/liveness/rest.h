@@ -36,5 +36,7 @@ bool co_rest_goes_on(struct co *co);
 void co_rest_choose(struct co *co);
 /* What the store on this node is told in `ver2` of LEASE. */
 uint64_t co_rest_tell(const struct co *co, uint8_t node);
+/* Tells the stores that have promised of a rest, without beginning one. */
+void co_rest_announce(struct co_shard *sh);
 
 #endif

@@ -102,6 +102,12 @@ void co_written_reset(struct co *co)
 		co->shards[i].checked = 0;
 }
 
+void co_standby_check_again(struct co *co)
+{
+	co_written_reset(co);
+	co->standby.overwritten = false;
+}
+
 bool co_standby_is_overwritten(const struct co *co)
 {
 	return co->standby.overwritten && XBD_RULE(S9_CHECKED);

@@ -141,7 +141,8 @@ static bool prepare_tls(struct nbd_server *s, int fd, struct sockaddr_storage *p
 	       !getpeername(fd, (struct sockaddr *)peer, &(socklen_t){sizeof(*peer)});
 }
 
-void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entry, bool is_known)
+void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entry,
+		      const struct writer_record *parked)
 {
 	struct sockaddr_storage peer = {.ss_family = AF_UNIX};
 	int fd = parcel_take_fd(p, entry, "socket");
@@ -171,10 +172,10 @@ void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entr
 		nbd_session_log_refusal(ss, "what it has negotiated is no longer offered");
 		nbd_session_kill(ss);
 	}
-	channel_state_restore(&ss->channel, json_object_get(entry, "channel"), is_known);
+	channel_state_restore(&ss->channel, json_object_get(entry, "channel"), parked);
 }
 
-bool nbd_server_apply_grants(struct nbd_server *s, const json_t *grants, json_t *paths)
+bool nbd_server_apply_grants(struct nbd_server *s, const struct grants *grants, json_t *paths)
 {
 	bool is_drained = true;
 
@@ -187,7 +188,7 @@ bool nbd_server_apply_grants(struct nbd_server *s, const json_t *grants, json_t 
 			is_drained = false;
 			continue;
 		}
-		ss->admission.is_shared = parcel_flag(grants, "shared");
+		ss->admission.is_shared = grants->is_shared;
 		if (ss->admission.is_shared) /* see nbd_session_set_remote */
 			ss->channel.machine = (struct blk_machine){0};
 		if (nbd_conn_in_transmission(&ss->conn))

@@ -48,7 +48,8 @@ enum nbd_writer { NBD_WRITER_NEW, NBD_WRITER_CURRENT, NBD_WRITER_OLD };
 
 /* The records of clients that have written. They outlive the server. */
 struct nbd_writer_ops {
-	enum nbd_writer (*recall)(void *ctx, const struct nbd_identity *id);
+	/* If it has one, the channel adopts it. */
+	void (*recall)(void *ctx, const struct nbd_identity *id, struct blk_channel *ch);
 	void (*remember)(void *ctx, const struct nbd_identity *id, enum nbd_writer writer);
 };
 

@@ -31,10 +31,9 @@ static bool has_refused_sibling(const struct nbd_session *ss)
 static void recall_writer(struct nbd_session *ss)
 {
 	const struct nbd_writer_ops *ops = ss->server->callbacks.writers;
-	enum nbd_writer writer = ops->recall(ss->server->callbacks.ctx, &ss->identity);
 
-	if (GUARD(RECONNECTED_WRITER, writer != NBD_WRITER_NEW))
-		blk_channel_adopt_writer(&ss->channel, writer == NBD_WRITER_OLD);
+	if (GUARD(RECONNECTED_WRITER, true))
+		ops->recall(ss->server->callbacks.ctx, &ss->identity, &ss->channel);
 }
 
 void nbd_writer_open(struct nbd_session *ss)

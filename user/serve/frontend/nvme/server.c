@@ -393,7 +393,7 @@ static void close_controller(struct session *ss, const char *cause)
 		end_session(ss, cause);
 }
 
-bool nvme_server_apply_grants(struct nvme_server *s, const json_t *grants, json_t *paths)
+bool nvme_server_apply_grants(struct nvme_server *s, const struct grants *grants, json_t *paths)
 {
 	bool is_drained = true;
 
@@ -403,7 +403,7 @@ bool nvme_server_apply_grants(struct nvme_server *s, const json_t *grants, json_
 	FOR_CONTROLLERS (c, &s->subsystem) {
 		bool is_dead = c->path.state == BLK_PATH_DEAD;
 
-		c->path.is_shared = parcel_flag(grants, "shared");
+		c->path.is_shared = grants->is_shared;
 		is_drained &= !is_dead || !c->path.channel.outstanding;
 		if (!is_dead && c->had_io_queue)
 			admission_list_path(paths, c->path.client,

@@ -50,7 +50,7 @@ void nvme_server_adopt(struct nvme_server *s, struct parcel *p, const json_t *en
 void nvme_server_run(struct nvme_server *s);
 bool nvme_server_has_work(const struct nvme_server *s);
 /* As apply_grants of struct frontend_ops. */
-bool nvme_server_apply_grants(struct nvme_server *s, const json_t *grants, json_t *paths);
+bool nvme_server_apply_grants(struct nvme_server *s, const struct grants *grants, json_t *paths);
 /* Ends all paths. Returns whether their connections are closed. */
 bool nvme_server_disconnect(struct nvme_server *s, const char *cause);
 

@@ -12,35 +12,25 @@ static struct vhost_area *area_of(const struct vhost_device *d)
 	return (struct vhost_area *)d->area.data;
 }
 
-/* Only the owner of the volume knows who has written to it. */
-static void verify_writer(struct vhost_device *d)
-{
-	const struct vhost_export *x = d->export;
-
-	if (!d->is_unverified)
-		return;
-	if (blk_is_holding(x->blk)) {
-		if (!d->channel.wrote && x->inherit_writer &&
-		    x->inherit_writer(x->ctx, area_of(d)->writer))
-			blk_channel_adopt_writer(&d->channel, false);
-		return;
-	}
-	d->is_unverified = false;
-	d->is_known_writer = true;
-	blk_channel_adopt_writer(&d->channel, x->is_old_writer(x->ctx, area_of(d)->writer));
-}
-
+/* A reset replaces the area, but not the guest's caches. So a writer that waits saves it, too. */
 static void save_writer(struct vhost_device *d)
 {
+	const struct writer_record *waiting = d->channel.writer;
 	const struct vhost_export *x = d->export;
+	struct vhost_area *area = area_of(d);
 
-	if (d->saved_version == *x->writer_version + 1 || !area_of(d) || !d->channel.wrote ||
-	    d->channel.fenced || d->is_unverified || blk_is_holding(x->blk))
+	if (d->saved_version == *x->writer_version + 1 || !area || !d->channel.wrote ||
+	    d->channel.fenced)
+		return;
+	if (waiting && !area->has_writer)
+		memcpy(area->writer, waiting, writer_bytes(waiting->nshards));
+	else if (!waiting && !blk_is_holding(x->blk))
+		x->save_writer(x->ctx, (struct writer_record *)area->writer);
+	else
 		return;
 	d->is_known_writer = true;
-	d->saved_version = *x->writer_version + 1;
-	x->save_writer(x->ctx, area_of(d)->writer);
-	__atomic_store_n(&area_of(d)->has_writer, 1, __ATOMIC_RELEASE);
+	d->saved_version = waiting ? 0 : *x->writer_version + 1;
+	__atomic_store_n(&area->has_writer, 1, __ATOMIC_RELEASE);
 }
 
 static enum blk_presence probe_client(struct blk_channel *ch)
@@ -51,10 +41,7 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 		d->error = "";
 		d->has_work = true;
 	}
-	if (d->closing || d->error)
-		return BLK_GONE;
-	verify_writer(d);
-	return BLK_PRESENT;
+	return d->closing || d->error ? BLK_GONE : BLK_PRESENT;
 }
 
 static void trim_requests(struct blk_channel *ch)
@@ -159,7 +146,6 @@ void vhost_device_run(struct vhost_device *d)
 	d->descriptors_read = 0;
 	if (d->error)
 		return;
-	verify_writer(d);
 	LIST_FOR_EACH (struct vhost_ring, r, &d->started, link) {
 		serve_ring(d, r);
 		vhost_ring_notify(d, r);

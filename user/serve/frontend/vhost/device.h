@@ -71,11 +71,8 @@ struct vhost_export {
 	 * whenever *writer_version changes.
 	 */
 	void *ctx;
-	void (*save_writer)(void *ctx, uint8_t *record);
-	bool (*is_old_writer)(void *ctx, const uint8_t *record);
+	void (*save_writer)(void *ctx, struct writer_record *record);
 	const uint64_t *writer_version;
-	/* While another host owns the volume: can the guest wait as a writer? May be NULL. */
-	bool (*inherit_writer)(void *ctx, const uint8_t *record);
 };
 
 struct vhost_message {
@@ -149,8 +146,7 @@ struct vhost_device {
 	struct vhost_mapping area;
 	unsigned area_queues;
 	uint64_t saved_version; /* of the writer's record, plus 1; 0 = not saved */
-	bool is_known_writer;	/* this process has saved or verified that record */
-	bool is_unverified;	/* an earlier export has saved that record */
+	bool is_known_writer;	/* the channel has saved or adopted that record */
 	int backend_fd;
 	uint64_t reported_size; /* that the client has read or was asked to read */
 	struct vhost_message message;

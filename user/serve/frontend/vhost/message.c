@@ -299,6 +299,16 @@ static const char *get_inflight_fd(struct vhost_device *d)
 	return bad;
 }
 
+void vhost_adopt_writer(struct vhost_device *d)
+{
+	const struct vhost_area *area = (const struct vhost_area *)d->area.data;
+
+	if (d->area.size < sizeof(*area) || !area->has_writer || d->is_known_writer)
+		return;
+	d->is_known_writer = true;
+	blk_channel_adopt_writer(&d->channel, (const struct writer_record *)area->writer);
+}
+
 static const char *set_inflight_fd(struct vhost_device *d)
 {
 	static const char foreign[] = "the inflight area is another server's: restart the VM";
@@ -316,10 +326,9 @@ static const char *set_inflight_fd(struct vhost_device *d)
 	if (area->magic && area->magic != VHOST_AREA_MAGIC)
 		return foreign;
 	area->magic = VHOST_AREA_MAGIC;
-	/* A reset replaces the area, but not the guest's caches. An empty record counts as old. */
-	if (d->channel.fenced || d->is_unverified)
+	if (d->channel.fenced) /* after a reset, the empty record counts as old */
 		area->has_writer = 1;
-	d->is_unverified = area->has_writer && !d->is_known_writer;
+	vhost_adopt_writer(d);
 	d->saved_version = 0;
 	return NULL;
 }

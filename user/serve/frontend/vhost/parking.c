@@ -13,7 +13,6 @@
 	X("logs", memory.logs)                                                                     \
 	X("inflight_queues", area_queues)                                                          \
 	X("known_writer", is_known_writer)                                                         \
-	X("unverified", is_unverified)                                                             \
 	X("reported_size", reported_size)                                                          \
 	X("spoken", has_spoken)                                                                    \
 	X("skipped_negotiation", skipped_negotiation)                                              \
@@ -120,16 +119,18 @@ static const char *restore_ring(struct vhost_device *d, struct parcel *p, const 
 }
 
 void vhost_device_restore(struct vhost_device *d, struct parcel *p, const json_t *state,
-			  bool is_known)
+			  const struct writer_record *parked)
 {
 	const json_t *o = state;
 	struct vhost_device *s = d;
 
 	DEVICE_NUMBERS(RESTORE)
-	channel_state_restore(&d->channel, json_object_get(o, "channel"), is_known);
+	channel_state_restore(&d->channel, json_object_get(o, "channel"), parked);
 	d->backend_fd = parcel_take_fd(p, o, "backend");
 	d->error = restore_mapping(d, &d->memory.log, p, json_object_get(o, "log"))
 			   ?: restore_mapping(d, &d->area, p, json_object_get(o, "inflight"));
+	if (!d->error)
+		vhost_adopt_writer(d);
 	FOR_ITEMS (region, json_object_get(o, "regions"))
 		d->error = d->error ?: restore_region(d, p, region);
 	/* The client may have been between the removal of a region and its replacement. */

@@ -8,8 +8,8 @@
 
 /* A new object; NULL = out of memory. */
 json_t *vhost_device_save(const struct vhost_device *d, struct parcel *p);
-/* Directly after vhost_device_open. It may set d->error. is_known: see channel_state.h. */
+/* Directly after vhost_device_open. It may set d->error. parked: see channel_state.h. */
 void vhost_device_restore(struct vhost_device *d, struct parcel *p, const json_t *state,
-			  bool is_known);
+			  const struct writer_record *parked);
 
 #endif

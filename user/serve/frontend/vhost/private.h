@@ -52,6 +52,8 @@ void vhost_request_cancel_all(struct vhost_device *d);
 /* message.c */
 /* Must the ring's requests be complete before d->message is handled? */
 bool vhost_message_drains(const struct vhost_device *d, const struct vhost_ring *r);
+/* The channel gets the record in the inflight area, once. */
+void vhost_adopt_writer(struct vhost_device *d);
 void vhost_message_handle(struct vhost_device *d);
 void vhost_message_drop(struct vhost_device *d);
 

@@ -381,14 +381,14 @@ void vhost_server_park(struct vhost_server *s, struct parcel *p, json_t *entries
 }
 
 void vhost_server_adopt(struct vhost_server *s, struct parcel *p, const json_t *entry,
-			bool is_known)
+			const struct writer_record *parked)
 {
 	const json_t *state = json_object_get(entry, "device");
 	int fd = parcel_take_fd(p, entry, "socket");
 	struct client *c = fd < 0 ? NULL : open_client(s, fd);
 
-	if (c && state)
-		vhost_device_restore(&c->device, p, state, is_known);
+	if (c && (state || parked))
+		vhost_device_restore(&c->device, p, state, parked);
 }
 
 void vhost_server_close(struct vhost_server *s)

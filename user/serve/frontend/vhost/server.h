@@ -36,7 +36,7 @@ void vhost_server_close(struct vhost_server *s);
 bool vhost_server_pause(struct vhost_server *s, bool is_paused);
 void vhost_server_park(struct vhost_server *s, struct parcel *p, json_t *entries);
 void vhost_server_adopt(struct vhost_server *s, struct parcel *p, const json_t *entry,
-			bool is_known);
+			const struct writer_record *parked);
 
 unsigned vhost_server_clients(const struct vhost_server *s);
 /* Of any device, as vhost_device_problem. */

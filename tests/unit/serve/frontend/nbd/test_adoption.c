@@ -42,7 +42,7 @@ static int greet(struct fixture *f)
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
 	entry = json_pack("{s:o, s:s, s:b, s:b, s:b}", "socket", parcel_add_fd(p, ends[0]),
 			  "awaits", "option", "fixed", true, "no_zeroes", true, "structured", true);
-	nbd_server_adopt(f->server, p, entry, true);
+	nbd_server_adopt(f->server, p, entry, NULL);
 	parcel_free(p);
 	close(ends[0]);
 	return ends[1];
@@ -76,7 +76,7 @@ static void restart(struct fixture *f, const char *const *names)
 	nbd_server_park(f->server, p, entries);
 	close_server(f);
 	open_snapshot(f, names);
-	nbd_server_adopt(f->server, p, json_array_get(entries, 0), true);
+	nbd_server_adopt(f->server, p, json_array_get(entries, 0), &(struct writer_record){0});
 	parcel_free(p);
 }
 

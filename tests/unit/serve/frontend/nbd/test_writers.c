@@ -18,9 +18,13 @@ static enum nbd_writer record;
 static struct nbd_identity recorded;
 static struct sockaddr_storage address;
 
-static enum nbd_writer recall(void *ctx, const struct nbd_identity *id)
+static void recall(void *ctx, const struct nbd_identity *id, struct blk_channel *ch)
 {
-	return strcmp(id->name, recorded.name) ? NBD_WRITER_NEW : record;
+	const struct writer_record current = {.volume = {{1}}};
+
+	ch->blk->history = (struct writer_history){.volume = current.volume, .is_known = true};
+	if (!strcmp(id->name, recorded.name) && record != NBD_WRITER_NEW)
+		blk_channel_adopt_writer(ch, record == NBD_WRITER_CURRENT ? &current : NULL);
 }
 
 static void remember(void *ctx, const struct nbd_identity *id, enum nbd_writer writer)

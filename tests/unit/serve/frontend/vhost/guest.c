@@ -65,17 +65,15 @@ static bool is_connected(struct vhost_device *d)
 	return guest.connected;
 }
 
-static void save_writer(void *ctx, uint8_t *record)
+static void save_writer(void *ctx, struct writer_record *record)
 {
-	memcpy(record, &guest.writer_version, sizeof(guest.writer_version));
+	*record = (struct writer_record){.volume = guest.blk.history.volume, .nshards = 1};
+	record->epoch[0] = (uint32_t)guest.writer_version;
 }
 
-static bool is_old_writer(void *ctx, const uint8_t *record)
+static uint32_t find_last_written(const void *ctx, uint32_t shard)
 {
-	uint64_t version;
-
-	memcpy(&version, record, sizeof(version));
-	return version < guest.foreign_version;
+	return (uint32_t)guest.foreign_version;
 }
 
 void guest_init(void)
@@ -91,9 +89,8 @@ void guest_init(void)
 	XBD_ASSERT(!memory_init(&guest.memory, VOLUME_BYTES, 4096));
 	XBD_ASSERT(!memory_attach(&guest.memory, &guest.blk,
 				  (struct blk_config){.mem_bytes = 2 << 20, .direct_reads = true}));
-	guest.export =
-		(struct vhost_export){&guest.blk,  NULL,	  "0123456789abcdefghij", NULL,
-				      save_writer, is_old_writer, &guest.writer_version};
+	guest.export = (struct vhost_export){&guest.blk, NULL,	      "0123456789abcdefghij",
+					     NULL,	 save_writer, &guest.writer_version};
 }
 
 void guest_reset(void)
@@ -106,6 +103,8 @@ void guest_reset(void)
 	guest.writer_version = guest.foreign_version = 0;
 	guest.blk.cfg.size = VOLUME_BYTES / 2;
 	guest.blk.cfg.read_only = false;
+	guest.blk.history = (struct writer_history){
+		.volume = {{1}}, .is_known = true, .nshards = 1, .last_written = find_last_written};
 	blk_resume(&guest.blk);
 }
 

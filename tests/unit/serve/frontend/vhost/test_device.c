@@ -185,6 +185,27 @@ static void the_next_export_repeats_what_was_in_flight_in_order(void **state)
 	assert_int_equal(DATA[(size_t)3 * LEN], 3);
 }
 
+static void reset_device(void)
+{
+	guest_send(VHOST_GET_VRING_BASE, &(union vhost_payload){0}, -1);
+	memset(guest.files[FILE_AREA].data, 0, guest.files[FILE_AREA].size);
+	guest_send(VHOST_SET_INFLIGHT_FD,
+		   &(union vhost_payload){.area.size = guest.files[FILE_AREA].size}, FILE_AREA);
+}
+
+static void stand_by(void)
+{
+	guest.blk.history.is_known = false;
+	blk_hold(&guest.blk);
+}
+
+static void take_volume(void)
+{
+	guest.blk.history.is_known = true;
+	(void)blk_judge_writers(&guest.blk, NULL);
+	blk_resume(&guest.blk);
+}
+
 static void restart_after_foreign_write(bool standby)
 {
 	submit_writes();
@@ -192,19 +213,15 @@ static void restart_after_foreign_write(bool standby)
 	memset(guest.memory.data, 7, LEN);
 	guest.writer_version = guest.foreign_version = 1;
 	if (standby)
-		blk_hold(&guest.blk);
+		stand_by();
 	guest_connect(true);
 	guest_settle();
-	blk_resume(&guest.blk);
+	take_volume();
 	blk_run(&guest.blk);
 	guest_settle();
 	assert_int_equal(guest.ring->status[6], VIRTIO_BLK_S_IOERR);
 	assert_non_null(vhost_device_problem(&guest.device));
-	/* a reset of the device */
-	guest_send(VHOST_GET_VRING_BASE, &(union vhost_payload){0}, -1);
-	memset(guest.files[FILE_AREA].data, 0, guest.files[FILE_AREA].size);
-	guest_send(VHOST_SET_INFLIGHT_FD,
-		   &(union vhost_payload){.area.size = guest.files[FILE_AREA].size}, FILE_AREA);
+	reset_device();
 	guest_disconnect();
 	guest_connect(true);
 	assert_int_equal(execute(VIRTIO_BLK_T_OUT, 0, AT, LEN), VIRTIO_BLK_S_IOERR);
@@ -221,20 +238,30 @@ static void an_old_writer_stays_out_of_a_restarted_standby(void **state)
 	restart_after_foreign_write(true);
 }
 
-static bool inherit_any_writer(void *ctx, const uint8_t *record)
+static void a_reset_on_a_standby_keeps_the_record_of_a_writer(void **state)
 {
-	return true;
+	for (unsigned foreign = 0; foreign < 2; foreign++) {
+		assert_int_equal(execute(VIRTIO_BLK_T_OUT, 0, AT, LEN), VIRTIO_BLK_S_OK);
+		guest_disconnect();
+		stand_by();
+		guest_connect(true);
+		reset_device();
+		guest_disconnect();
+		guest.foreign_version = foreign;
+		take_volume();
+		guest_connect(true);
+		assert_int_equal(execute(VIRTIO_BLK_T_OUT, 0, AT, LEN),
+				 foreign ? VIRTIO_BLK_S_IOERR : VIRTIO_BLK_S_OK);
+	}
 }
 
 static void a_restarted_standby_can_fail_an_old_writer_at_once(void **state)
 {
 	submit_writes();
 	guest_disconnect();
-	blk_hold(&guest.blk);
-	guest.export.inherit_writer = inherit_any_writer;
+	stand_by();
 	guest_connect(true);
 	guest_settle();
-	guest.export.inherit_writer = NULL;
 	assert_true(blk_waiters(&guest.blk).writer);
 	assert_int_equal(blk_fence_writers(&guest.blk), 1);
 	blk_run(&guest.blk);
@@ -397,6 +424,7 @@ int main(void)
 		TEST(an_old_writer_stays_out_after_a_restart),
 		TEST(an_old_writer_stays_out_of_a_restarted_standby),
 		TEST(a_restarted_standby_can_fail_an_old_writer_at_once),
+		TEST(a_reset_on_a_standby_keeps_the_record_of_a_writer),
 		TEST(a_ring_stops_only_after_its_requests),
 		TEST(migration_sees_buffers_status_and_used_ring),
 		TEST(requests_wait_for_the_dirty_log),

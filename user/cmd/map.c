@@ -385,6 +385,8 @@ int cmd_map(struct cli *c)
 			c, -ERR_UNSAFE,
 			"--guest needs ublk, which is not safe on this kernel, or is not the "
 			"chosen driver: use --shared, or the volume's socket");
+	if (!again && map_check_namesake(c))
+		return CMD_FAILED;
 	if (!again && !cmd_opt(&c->line, "wait") && map_open_in_service(c, is_shared))
 		return CMD_FAILED;
 	is_stale = cmd_opt(&c->line, "wait") && map_wait(c, again);

@@ -20,6 +20,8 @@ int map_remove(struct cli *c, const struct mapped_device *d, bool force);
 /* Waits until this host serves the volume of the first argument; with `again`, only while that is
  * mapped. Returns true instead as soon as its device can never resume. */
 bool map_wait(struct cli *c, bool again);
+/* Fails after a message if this host has another volume open under that name, for its clients. */
+int map_check_namesake(struct cli *c);
 /* If the export service offers that volume, has it opened. CMD_OK, or CMD_FAILED after a message.
  */
 int map_open_in_service(struct cli *c, bool is_shared);

@@ -5,16 +5,21 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/guard.h"
+#include "base/json_text.h"
+#include "base/minmax.h"
 #include "control/query/daemons.h"
 #include "cmd/map.h"
 #include "control/query/service.h"
 #include "control/query/waiting.h"
 #include "sys/io/clock.h"
 #include "sys/io/service.h"
+#include "volume/plan.h"
 
 #define FIRST_POLL_MS 50u
 #define LAST_POLL_MS  1000u
 #define RESTART_MS    10000
+#define ETCD_MS	      500u   /* then the cached copy counts */
 #define OPEN_MS	      10000u /* longer than a takeover from a dead owner */
 
 static void report_wait(struct cli *c, bool is_open, char reported[CLUSTER_WHY_MAX])
@@ -112,6 +117,54 @@ static bool is_open_here(struct cli *c, bool is_shared)
 	return is_shared &&
 	       !daemon_call(&c->cluster, "standby", c->line.arg[0], "status", &standby) &&
 	       json_array_size(json_object_get(standby, "listen"));
+}
+
+/* A name that is unknown proves nothing, because the metadata may have been lost. */
+static bool is_namesake_open(struct cli *c)
+{
+	struct volume_opening o = {.name = c->line.arg[0]};
+	struct xbd_conf conf = c->conf;
+	struct cluster cl = {.conf = &conf, .stop_fd = c->cluster.stop_fd};
+	json_auto_t *status = NULL;
+	struct volume_plan *p;
+	struct xbd_uuid open;
+	bool is_other;
+	int err;
+
+	if ((daemon_call(&cl, "export", o.name, "status", &status) &&
+	     daemon_call(&cl, "standby", o.name, "status", &status)) ||
+	    xbd_uuid_parse(get_text(json_object_get(status, "volume"), "uuid"), &open) ||
+	    !(p = calloc(1, sizeof(*p))))
+		return false;
+	conf.etcd.timeout_ms = (uint32_t)min_u64(conf.etcd.timeout_ms, ETCD_MS);
+	o.volume = strchr(o.name, '@') ? o.volume : open;
+	err = volume_plan_look_up(p, &cl, &o);
+	is_other = err ? err == -ERR_METADATA_OUTDATED
+		       : p->is_renamed || !uuid_equal(p->snapshot ? &p->snapshot->record.snapshot.id
+								  : &p->v.uuid,
+						      &open);
+	volume_plan_delete(p);
+	cluster_close(&cl);
+	return is_other;
+}
+
+/* A ublk device has no connection for which the export service would look the name up. */
+int map_check_namesake(struct cli *c)
+{
+	const char *volume = c->line.arg[0];
+	struct mapped_device d;
+
+	if (!service_runs(c->conf.run_dir) || device_list(volume, &d, 1) ||
+	    !GUARD(MAP_CHECKS_NAME, is_namesake_open(c)))
+		return CMD_OK;
+	service_close(&c->cluster, volume);
+	if (!is_namesake_open(c))
+		return CMD_OK;
+	return cli_error(
+		c, -XBD_EINUSE,
+		"%s on this host is still in use by clients of a volume that had this name: "
+		"stop them, or use another host",
+		volume);
 }
 
 int map_open_in_service(struct cli *c, bool is_shared)

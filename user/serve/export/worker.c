@@ -4,6 +4,7 @@
 #include <malloc.h>
 #include <stdio.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "serve/export/private.h"
@@ -11,6 +12,7 @@
 #include "sys/io/service.h"
 
 #define READY_NS     (10 * NS_S) /* a volume that starts for longer must not fail the unit */
+#define BLOCKED_NS   (250 * NS_MS)
 #define BATCH_ROUNDS 4u
 #define MMAP_BYTES   (128 << 10)
 
@@ -36,16 +38,41 @@ static void tell_service(struct loop_task *t)
 	loop_task_wake_at(t, w->is_ready ? UINT64_MAX : ready_at);
 }
 
-/* The second one makes the exports hurry. */
+/* Its parking may take until its timeout. */
+static bool is_blocked(const struct worker_volume *v)
+{
+	struct blk *blk = v->export ? &v->export->vol.blk : NULL;
+
+	return v->request.on_demand && blk && export_has_connections(v->export) &&
+	       (blk_waiters(blk).any ||
+		blk_oldest_ns(blk, daemon_now(&v->worker->daemon)) >= BLOCKED_NS);
+}
+
+/* Not a published one: revocations rely on the supervisor, which has stopped. */
+static bool may_serve_on(const struct worker_volume *v)
+{
+	return v->request.on_demand && v->export && !v->demand.grants.clients && !is_blocked(v);
+}
+
+/* The second one makes the exports hurry. Volumes serve on until the blocked ones are parked. */
 static void pass_signal_on(struct worker *w)
 {
+	bool is_new = w->signals != 1u + w->daemon.hurry, waits = false;
+	uint64_t now = daemon_now(&w->daemon);
+
+	w->stop_by_ns =
+		is_new ? now + (w->daemon.hurry ? 0 : EXPORT_STOP_MS * NS_MS) : w->stop_by_ns;
 	w->signals = w->daemon.stopping + w->daemon.hurry;
+	FOR_WORKER_VOLUMES (v, w)
+		waits |= now < w->stop_by_ns && GUARD(BLOCKED_PARKS_FIRST, is_blocked(v));
 	FOR_WORKER_VOLUMES (v, w) {
 		w->is_exit_awaited |= v->export && export_has_clients(v->export);
-		if (v->phase != PHASE_FAILED)
+		if (v->phase != PHASE_FAILED && (is_new || !v->is_stopping) &&
+		    !(waits && may_serve_on(v)))
 			worker_volume_stop(v);
 	}
-	if (w->demand.stopping)
+	w->stop_by_ns = waits ? w->stop_by_ns : 0;
+	if (is_new && w->demand.stopping)
 		w->demand.stopping(w->demand.ctx);
 }
 
@@ -60,7 +87,7 @@ static int serve_events(struct worker *w, bool may_sleep)
 	int err = loop_receive(&w->daemon.loop, may_sleep);
 
 	hub_receive(&w->hub);
-	if (w->daemon.stopping && w->signals != 1u + w->daemon.hurry)
+	if (w->daemon.stopping && (w->signals != 1u + w->daemon.hurry || w->stop_by_ns))
 		pass_signal_on(w);
 	loop_tasks_run(&w->tasks);
 	return err;

@@ -37,6 +37,7 @@ static enum demand_action note_use(struct demand *d, enum demand_event event,
 	bool only_watches = f->phase == DEMAND_BLIND || f->phase == DEMAND_WATCHING;
 
 	d->used_ns = now;
+	d->is_overdue = false;
 	if (event == DEMAND_CONNECT)
 		d->had_client = true;
 	if (event == DEMAND_RECOVER)
@@ -80,6 +81,7 @@ static enum demand_action end_move(struct demand *d)
 
 static enum demand_action pass_second(struct demand *d, const struct demand_facts *f, uint64_t now)
 {
+	d->is_overdue = false;
 	d->waits_since_ns = f->has_waiters ? d->waits_since_ns ?: now : 0;
 	if (f->phase >= DEMAND_PARKING)
 		return DEMAND_NOTHING;
@@ -97,9 +99,9 @@ static enum demand_action pass_second(struct demand *d, const struct demand_fact
 		return DEMAND_CLOSE;
 	if (is_recovering(d, f, now) || now < d->used_ns + LINGER_NS)
 		return DEMAND_NOTHING;
-	if (GUARD(SERVES_WHILE_RESYNCING, f->is_catching_up) && now < d->used_ns + CATCH_UP_NS)
-		return DEMAND_NOTHING;
-	return DEMAND_CLOSE;
+	d->is_overdue =
+		GUARD(SERVES_WHILE_RESYNCING, f->is_catching_up) && now < d->used_ns + CATCH_UP_NS;
+	return d->is_overdue ? DEMAND_NOTHING : DEMAND_CLOSE;
 }
 
 static enum demand_action await_change(struct demand *d, uint64_t now, enum demand_action otherwise)

@@ -75,6 +75,7 @@ struct demand {
 	uint64_t recovers_until_ns; /* 0 = it has had an owner since it was left open */
 	uint64_t settles_until_ns;  /* for a change that a look-up has shown; 0 = none has */
 	bool had_client;
+	bool is_overdue; /* at the last tick, only a resync has kept it open */
 	bool is_moving;
 };
 

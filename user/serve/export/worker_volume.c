@@ -406,7 +406,8 @@ enum worker_state worker_volume_state(const struct worker_volume *v)
 
 	if (v->phase == PHASE_FAILED)
 		return WORKER_FAILED;
-	if (v->is_stopping || (x && x->accepts && x->phase != EXPORT_SERVING))
+	if (v->is_stopping || v->demand.state.is_overdue ||
+	    (x && x->accepts && x->phase != EXPORT_SERVING))
 		return WORKER_STOPPING;
 	if (!x || !x->accepts)
 		return v->why[0] ? WORKER_WAITING : WORKER_STARTING;

@@ -36,7 +36,12 @@ static void it_lingers_after_its_last_use(void **state)
 
 static void it_serves_on_for_a_minute_of_resync(void **state)
 {
-	EXPECT(FRESH, 59, TICK, NOTHING, DEMAND_SERVING, .is_catching_up = true);
+	struct demand d = {.used_ns = START_NS};
+
+	EXPECT(&d, 59, TICK, NOTHING, DEMAND_SERVING, .is_catching_up = true);
+	assert_true(d.is_overdue);
+	EXPECT(&d, 59, CONNECT, NOTHING, DEMAND_SERVING, .is_catching_up = true);
+	assert_false(d.is_overdue);
 	EXPECT(FRESH, 60, TICK, CLOSE, DEMAND_SERVING, .is_catching_up = true);
 }
 

@@ -281,8 +281,10 @@ void front_stop(struct host *h)
 {
 	if (!h->front)
 		return;
-	for (unsigned i = 0; i < FRONT_CHANNELS; i++)
+	for (unsigned i = 0; i < FRONT_CHANNELS; i++) {
 		free(h->front->channel[i].ch.writer);
+		h->front->channel[i].ch.writer = NULL;
+	}
 	handover_free(&h->front->handover);
 	blk_free(&h->front->blk);
 }

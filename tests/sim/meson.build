@@ -19,9 +19,9 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     'play_watch.c', 'rdamage.c', 'readers.c',
     'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'scrub.c',
     'shim.c', 'slower.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
-    '../../user/volume/handover.c') + book_src + view_src
+    '../../user/volume/handover.c') + block_writer_src + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
-lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
+lib_machines = static_library('machines', replica_src, coordinator_src, block_request_src,
     c_args: ['-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
         '-Daligned_alloc=startup_aligned_alloc'],
     include_directories: inc, dependencies: [core, guard_switch])

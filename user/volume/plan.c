@@ -148,6 +148,7 @@ void volume_plan_free(struct volume_plan *p)
 	lock_holder_free(p->hold);
 	view_plan_free(p->snapshot);
 	free(p->shards);
+	p->shards = NULL;
 	meta_volume_free(&p->v);
 	explicit_bzero(p, sizeof(*p));
 }

@@ -110,6 +110,7 @@ void offer_handle(struct offer *o, struct assignment_event event)
 {
 	uint64_t now = service_now(o->service);
 	struct service_worker *before = offer_worker(o);
+	bool is_stopping = o->service->daemon.stopping;
 	struct assignment_effects effects = assignment_step(&o->assignment, &event, now);
 
 	if (!before && offer_worker(o))
@@ -121,7 +122,7 @@ void offer_handle(struct offer *o, struct assignment_event event)
 	}
 	if (effects.mark)
 		offer_mark_open(o, effects.mark == MARK_SET);
-	if (effects.reopen && !o->service->daemon.stopping)
+	if (effects.reopen && !is_stopping)
 		offer_request_opening(
 			o, (struct cargo){.recovers = effects.reopen == REOPEN_TO_RECOVER});
 }

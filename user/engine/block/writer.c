@@ -5,7 +5,10 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "proto/wire.h"
+
+#define CREATED_EPOCH 1u /* no host serves a shard in it */
 
 enum writer_verdict writer_judge(const struct writer_record *r, const struct writer_history *h)
 {
@@ -18,7 +21,7 @@ enum writer_verdict writer_judge(const struct writer_record *r, const struct wri
 		return WRITER_CURRENT;
 	for (uint32_t i = 0; i < h->nshards; i++)
 		if (writer_epoch(r, i) > XBD_EPOCH_MAX ||
-		    writer_epoch(r, i) < h->last_written(h->ctx, i))
+		    max_u64(writer_epoch(r, i), CREATED_EPOCH) < h->last_written(h->ctx, i))
 			return WRITER_OLD;
 	return WRITER_CURRENT;
 }

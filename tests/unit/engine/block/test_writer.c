@@ -11,7 +11,7 @@
 #include "engine/block/writer.h"
 #include "proto/wire.h"
 
-static const uint32_t written[] = {5, 7, 0};
+static const uint32_t written[] = {5, 7, 1, 2};
 static const uint64_t line = 9;
 
 static uint32_t find_last_written(const void *ctx, uint32_t shard)
@@ -53,6 +53,7 @@ static void a_new_shard_counts_only_if_it_was_written(void **state)
 {
 	assert_int_equal(judge(make_history(2), 5, 0, 0), WRITER_OLD);
 	assert_int_equal(judge(make_history(3), 5, 7, 0), WRITER_CURRENT);
+	assert_int_equal(judge(make_history(4), 5, 7, 0), WRITER_OLD);
 }
 
 static void an_unknown_epoch_is_old(void **state)

@@ -361,7 +361,7 @@ static int check_notices(struct cluster *cl, const struct meta_volume *v)
 }
 
 /* The stores know only the owner's clients. Those of another host may just have left. */
-static int check_no_other_clients(struct cluster *cl, const struct meta_volume *v)
+int owner_check_other_clients(struct cluster *cl, const struct meta_volume *v)
 {
 	struct deadline d = {VACATE_MS};
 	int err;
@@ -376,7 +376,7 @@ int owner_evict_unused(struct owner *o, const struct meta_volume *v)
 	uint32_t epoch = 0, owners = 0;
 	unsigned timeout_ms = VACATE_MS;
 	struct deadline d = {0};
-	int err = GUARD(WAITING_CLIENTS_USE, check_no_other_clients(o->cl, v));
+	int err = GUARD(WAITING_CLIENTS_USE, owner_check_other_clients(o->cl, v));
 
 	while (!err) {
 		AUTO(copies) c = {0};
@@ -399,7 +399,9 @@ int owner_evict_unused(struct owner *o, const struct meta_volume *v)
 		}
 		err = err ?: cluster_wait(o->cl, &d);
 	}
-	return err == -ETIMEDOUT ? 0 : err;
+	/* Again, because the volume may have been handed over meanwhile. */
+	return err == -ETIMEDOUT ? GUARD(WAITING_CLIENTS_USE, owner_check_other_clients(o->cl, v))
+				 : err;
 }
 
 void owner_release(struct owner *o)

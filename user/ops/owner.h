@@ -31,9 +31,11 @@ struct owner {
 int owner_reach(struct owner *o, const struct meta_volume *v);
 /* Waits and fails as owner_reach does before it opens the volume, but changes nothing. */
 int owner_await_free(struct owner *o, const struct meta_volume *v);
+/* Fails with -EBUSY if a host that does not own the volume has clients of it. */
+int owner_check_other_clients(struct cluster *cl, const struct meta_volume *v);
 /*
- * Makes standbys without clients close the volume, and stay away for 20 s unless a client comes.
- * Any other owner stays, which is no error: the caller checks for one afterwards.
+ * Checks that, and makes standbys without clients close the volume, and stay away for 20 s unless a
+ * client comes. Any other owner stays, which is no error: the caller checks for one afterwards.
  */
 int owner_evict_unused(struct owner *o, const struct meta_volume *v);
 /* Before the caller itself opens the volume without clients: status keeps reporting such an owner.

@@ -55,9 +55,8 @@ static json_t *select_findings(const json_t *findings)
 	return list;
 }
 
-/* used: as for notice_set_waiting. */
-static bool set_text(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
-		     const json_t *findings, const struct xbd_uuid *used)
+bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
+		const json_t *findings, const struct xbd_uuid *used)
 {
 	json_auto_t *list = select_findings(findings), *o = NULL;
 	char host[XBD_NAME_MAX + 1] = "", *text = NULL;
@@ -76,19 +75,13 @@ static bool set_text(struct lock_holder **n, const struct xbd_conf *conf, const 
 	return is_set;
 }
 
-bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
-		const json_t *findings)
-{
-	return set_text(n, conf, volume, findings, NULL);
-}
-
 bool notice_set_waiting(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
 			const char *why, const struct xbd_uuid *used)
 {
 	struct finding f =
 		finding_make(FINDING_EXPORT_WAITING, &(struct finding_args){.reason = why});
 	json_t *list = findings_json(&(struct findings){.at = &f, .n = why != NULL});
-	bool is_set = set_text(n, conf, volume, list, used);
+	bool is_set = notice_set(n, conf, volume, list, used);
 
 	json_decref(list);
 	return is_set;

@@ -17,15 +17,12 @@ struct lock_holder *notice_new(struct lock_keeper *keeper, const struct xbd_conf
 			       const char *volume);
 /*
  * Never blocks; a failure only leaves other hosts uninformed. *n may start as NULL. findings: as
- * from findings_json(). Only those of level "down" count; without any, the notice is withdrawn.
- * Returns whether the notice has findings now.
+ * from findings_json(); only those of level "down" count. used: the volume of this host's clients,
+ * or NULL. Without both, the notice is withdrawn. Returns whether it has findings now.
  */
 bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
-		const json_t *findings);
-/*
- * The same for an export that waits to open its volume. why: NULL = that is no problem. used: the
- * volume of its clients, or NULL.
- */
+		const json_t *findings, const struct xbd_uuid *used);
+/* The same for an export that waits to open its volume. why: NULL = that is no problem. */
 bool notice_set_waiting(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
 			const char *why, const struct xbd_uuid *used);
 

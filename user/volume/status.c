@@ -13,8 +13,9 @@
 #define ASK_NS		NS_S
 #define WANTS_UNUSED_NS (3 * NS_S) /* the caller repeats its request every second */
 #define CHECK_NS	(250 * NS_MS)
-#define USED_NS		(200 * NS_MS) /* a handover for its clients takes less */
-#define CONFIRM_NS	NS_S	      /* an opening or a new epoch takes less */
+#define USED_NS		(200 * NS_MS) /* an ordinary opening takes less */
+#define STILL_USED_NS	(2 * NS_S)
+#define CONFIRM_NS	NS_S /* an opening or a new epoch takes less */
 #define DIAGNOSE_NS	(10 * NS_S)
 
 static uint64_t uptime_ms(const struct volume *vol)
@@ -259,6 +260,7 @@ static bool publish_findings(struct volume *vol)
 {
 	const struct volume_config *cfg = vol->cfg;
 	struct volume_notice *n = &vol->notice;
+	const struct xbd_uuid *used = n->is_used ? &cfg->uuid : NULL;
 	json_t *status;
 	bool is_set;
 
@@ -268,28 +270,38 @@ static bool publish_findings(struct volume *vol)
 		return false;
 	if (!n->symptoms || vol->stands_by)
 		return notice_set_waiting(&n->notice, cfg->conf, cfg->volume,
-					  n->symptoms ? vol->standby.reported : NULL,
-					  n->is_used ? &cfg->uuid : NULL);
+					  n->symptoms ? vol->standby.reported : NULL, used);
 	status = vol->snapshot ? volume_describe_snapshot(vol, NULL) : describe_client(vol);
-	is_set =
-		notice_set(&n->notice, cfg->conf, cfg->volume, json_object_get(status, "findings"));
+	is_set = notice_set(&n->notice, cfg->conf, cfg->volume, json_object_get(status, "findings"),
+			    used);
 	json_decref(status);
 	return is_set;
 }
 
-/* The stores do not know of a standby's idle clients, and the owner may close at any time. */
+/*
+ * The stores do not know of a standby's idle clients, and the owner may close at any time. The
+ * report outlasts a short ownership, or each of many handovers would write to the metadata.
+ */
 static uint64_t update_use(struct volume *vol, uint64_t now)
 {
 	struct volume_notice *n = &vol->notice;
-	bool has_clients = vol->stands_by && !vol->cfg->program &&
-			   GUARD(STANDBY_CLIENTS_USE, blk_count_clients(&vol->blk, 1));
+	bool may_report =
+		!vol->cfg->program && (vol->stands_by || (n->is_used && now < n->used_until));
+	bool was_owner = GUARD(FORMER_OWNER_REPORTS, vol->handover.own != NULL);
 
-	n->used_at = has_clients ? n->used_at ?: now + USED_NS : 0;
-	if (n->is_used != (has_clients && now >= n->used_at)) {
+	if (may_report && GUARD(STANDBY_CLIENTS_USE, blk_count_clients(&vol->blk, 1)))
+		n->used_at = n->used_at ?: now + (was_owner ? 0 : USED_NS);
+	else
+		n->used_at = 0;
+	if (vol->stands_by)
+		n->used_until = now + STILL_USED_NS;
+	if (n->is_used != (n->used_at && now >= n->used_at)) {
 		n->is_used = !n->is_used;
 		n->is_set = publish_findings(vol);
 	}
-	return n->used_at > now ? n->used_at : UINT64_MAX;
+	if (n->is_used)
+		return vol->stands_by ? UINT64_MAX : n->used_until;
+	return n->used_at ?: UINT64_MAX;
 }
 
 /* It wakes the loop only to confirm symptoms, or to withdraw a notice promptly. */

@@ -244,6 +244,7 @@ struct volume {
 	struct volume_notice {
 		struct lock_holder *notice;
 		bool is_set, is_used;
+		uint64_t used_until; /* after it has become the owner */
 		uint64_t used_at; /* when it reports the clients of this standby; 0 = it has none */
 		uint64_t symptoms; /* at the last check */
 		uint64_t check_at, diagnose_at;

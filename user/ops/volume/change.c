@@ -264,8 +264,10 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 	if (err)
 		return op_end(&op, err);
 	err = op.v.has_book ? owner_query(&op.owner, &op.v, &here) : -XBD_ENOTFOUND;
-	if (!err &&
-	    !here) /* a standby on this host can do it, and its successor may be out of reach */
+	/* A standby on this host can do it, and its successor may be out of reach. */
+	if (!err && here)
+		err = GUARD(ROLLBACK_SEES_STANDBYS, owner_check_other_clients(cl, &op.v));
+	else if (!err)
 		err = owner_evict_unused(&op.owner, &op.v);
 	status_free(here);
 	if (!err)

@@ -92,7 +92,7 @@ static struct findings read_on_second_host(const struct findings *own, enum publ
 	char lock[HOST_REPORT_LOCK_MAX];
 	struct lock_holder *notice = NULL;
 	bool has_notice = !strcmp(own->at->kind, "export") &&
-			  notice_set(&notice, &conf, own->at->name, warnings);
+			  notice_set(&notice, &conf, own->at->name, warnings, NULL);
 
 	publish(own, by, lock);
 	locks = await_locks(1u + has_notice);

@@ -72,6 +72,11 @@ int volume_open_snapshot(struct volume *vol);
 const char *volume_name_older(void *ctx, uint32_t older);
 json_t *volume_describe_snapshot(void *ctx, const json_t *req);
 
+/* standby_report.c */
+/* text: NULL = it does not wait. */
+void standby_report_wait(struct volume *vol, bool well, const char *text);
+void standby_report_state(struct volume *vol, enum co_standby_state state);
+
 /* standby_query.c */
 /* Abandons a look-up that is pending. */
 void volume_drop_query(struct volume *vol);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Drives the handover state machine: replaces coordinators, follows the metadata, and reports. */
+/* Drives the handover state machine: replaces coordinators, and follows the metadata. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,72 +16,6 @@
 #define NAME_CHECK_NS	 (30 * NS_S)
 #define VACATED_POLL_NS	 (200 * NS_MS)
 #define ANNOUNCE_NS	 ((HANDOVER_QUIET_MS + 50) * NS_MS)
-#define RECALLS_REPORTED 6 /* the target of a migration reads less */
-
-static void report_wait(struct volume *vol, bool well, const char *text)
-{
-	if (vol->cfg->program)
-		return;
-	if (text != vol->standby.reported || (text && well != vol->standby.reported_well))
-		vol->ops->waiting(vol->ctx, well, text);
-	vol->standby.reported = text;
-	vol->standby.reported_well = well;
-}
-
-static const char *describe_state(enum co_standby_state state, bool clients_wait)
-{
-	if (state == CO_STANDBY_ASKING)
-		return "clients wait: a handover was requested; if the owner refuses, its log has "
-		       "the reason";
-	if (state != CO_STANDBY_WATCHING)
-		return "the volume is free: opening it";
-	if (clients_wait)
-		return "clients wait until the owner stops, or for \"xbd volume handover\" on this "
-		       "host, which is not a named standby";
-	return "another host owns the volume: ready to take over";
-}
-
-static bool has_rival(const struct handover *h)
-{
-	return h->rival.blocks_write || h->rival.recalls >= RECALLS_REPORTED;
-}
-
-static void report_state(struct volume *vol, enum co_standby_state state)
-{
-	struct volume_standby *s = &vol->standby;
-	uint64_t now = volume_now(vol);
-
-	s->waiters_ns = blk_waiters(&vol->blk).any ? s->waiters_ns ?: now : 0;
-	if (vol->handover.is_paused) {
-		if (s->waiters_ns && now - s->waiters_ns >= BLOCKED_MS * NS_MS &&
-		    now - s->query_ns >= FIRST_REPLIES_NS)
-			report_wait(vol, false,
-				    "clients wait until this standby has read the metadata, which "
-				    "is slow or does not respond");
-		return;
-	}
-	if (state != CO_STANDBY_BLIND && volume_is_resuming(vol))
-		report_wait(vol, now - s->since_ns < BLOCKED_MS * NS_MS,
-			    "the volume was opened without clients meanwhile: reopening it");
-	else if (now < vol->handover.away_until && !s->waiters_ns)
-		report_wait(vol, true, "a command needs the volume closed: ready to take over");
-	else if (state != CO_STANDBY_BLIND && s->waiters_ns && has_rival(&vol->handover))
-		report_wait(vol, false,
-			    "clients wait, because a client that has written still runs on the "
-			    "owner's host: if a guest was started twice, stop it on the waiting "
-			    "host; else stop the owner's clients");
-	else if (state != CO_STANDBY_BLIND && vol->handover.device)
-		report_wait(vol, false,
-			    "its mapped device waits: a handover was requested; if the owner "
-			    "refuses, its log has the reason");
-	else if (state != CO_STANDBY_BLIND)
-		report_wait(vol, !s->waiters_ns || now - s->waiters_ns < BLOCKED_MS * NS_MS,
-			    describe_state(state, s->waiters_ns));
-	else if (now - s->since_ns > FIRST_REPLIES_NS)
-		report_wait(
-			vol, false,
-			"too few nodes reply or have working disks: this standby cannot take over");
-}
 
 static void stand_by(struct volume *vol)
 {
@@ -134,7 +68,7 @@ static void end_standby(struct volume *vol)
 	vol->standby.reloaded = vol->standby.is_dropped = false;
 	vol->standby.waiters_ns = 0;
 	set_standby(vol, false);
-	report_wait(vol, true, NULL);
+	standby_report_wait(vol, true, NULL);
 }
 
 /* A coordinator owns its volume only once. */
@@ -256,10 +190,18 @@ static int finish_name_check(struct volume *vol, const struct standby_query *q)
 	return q->err == -ERR_METADATA_OUTDATED ? SET_WHY(vol->why, q->err, "%s", q->why) : 0;
 }
 
+/* Its shards may have been retired since it has found the volume free. */
+static bool is_opening_stuck(const struct volume *vol)
+{
+	return co_has_begun_opening(vol->co) &&
+	       GUARD(OPENING_SEES_DELETION, !vol->standby.reported_well);
+}
+
 /* A missing record alone proves nothing, because the metadata may have been lost. */
 static void check_not_deleted(struct volume *vol, bool is_blind)
 {
-	bool has_vacated = volume_now(vol) < vol->handover.away_until;
+	bool has_vacated =
+		volume_now(vol) < vol->handover.away_until && !co_has_begun_opening(vol->co);
 	struct volume_standby *s = &vol->standby;
 
 	if (is_blind)
@@ -473,11 +415,10 @@ static int run_standby(struct volume *vol)
 		log_refusal(vol, event);
 	if (h->role != HANDOVER_STANDBY)
 		return 0;
-	report_state(vol, state);
-	if (co_has_begun_opening(vol->co))
-		return 0;
-	check_not_deleted(vol, state == CO_STANDBY_BLIND);
-	follow_metadata(vol);
+	standby_report_state(vol, state);
+	check_not_deleted(vol, state == CO_STANDBY_BLIND || is_opening_stuck(vol));
+	if (!co_has_begun_opening(vol->co))
+		follow_metadata(vol);
 	return 0;
 }
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/guard.h"
 #include "base/minmax.h"
@@ -213,4 +214,38 @@ struct look_up *look_up_new(struct hub *hub, struct loop_task *task, const char 
 	if (strchr(name, '@'))
 		l->opening.holds = lock_keeper_get(hub_holds(hub));
 	return l;
+}
+
+/* A directory stands for a socket in it. A path that is cut here is too long for a socket. */
+static void name_socket(char path[CONF_PATH_MAX], const char *label, const char *suffix)
+{
+	size_t len = strlen(path);
+
+	if (len && path[len - 1] == '/')
+		snprintf(path + len, CONF_PATH_MAX - len, "%s.%s", label, suffix);
+}
+
+static void choose_lent_key(struct conf_export *c, const char *volume)
+{
+	char path[sizeof(SERVICE_LENT_KEYS) + XBD_NAME_MAX];
+
+	snprintf(path, sizeof(path), SERVICE_LENT_KEYS "%s", volume);
+	if (access(path, F_OK))
+		return;
+	snprintf(c->volume_key, sizeof(c->volume_key), SERVICE_LENT_KEYS);
+	c->volume_key_command[0] = 0;
+}
+
+void look_up_adapt_settings(struct look_up *l, const char *label, bool on_demand)
+{
+	char owner[XBD_NAME_MAX + 1] = "";
+
+	if (on_demand && strchr(l->name, '@')) { /* it has its volume's NBD socket */
+		snprintf(owner, sizeof(owner), "%.*s", (int)strcspn(l->name, "@"), l->name);
+		l->conf.export.vhost_user[0] = 0;
+	}
+	name_socket(l->conf.export.unix_socket, *owner ? owner : label, "nbd");
+	name_socket(l->conf.export.vhost_user, label, "vhost");
+	if (on_demand)
+		choose_lent_key(&l->conf.export, *owner ? owner : label);
 }

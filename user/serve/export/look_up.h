@@ -38,5 +38,7 @@ struct look_up {
 
 /* It has a copy of the hub's settings, and wakes the task. NULL = out of memory. */
 struct look_up *look_up_new(struct hub *hub, struct loop_task *task, const char *name);
+/* Its copy of the settings gets the sockets and the key of this volume. */
+void look_up_adapt_settings(struct look_up *l, const char *label, bool on_demand);
 
 #endif

@@ -3,14 +3,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/crc32c.h"
 #include "base/guard.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "control/query/look_up.h"
-#include "control/query/service.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
 #include "sys/io/service.h"
@@ -298,6 +296,22 @@ static void plan_export(struct worker_volume *v)
 		cfg->digest = 0;
 }
 
+/* A rename that this host has missed leaves the volume open under its former name. */
+static void check_former_name(struct worker_volume *v)
+{
+	struct look_up *l = v->look_up;
+
+	FOR_WORKER_VOLUMES (other, v->worker)
+		if (other->export && export_has_connections(other->export) && !l->plan.snapshot &&
+		    GUARD(FORMER_NAME_EXPLAINED,
+			  uuid_equal(&other->export->vol.cfg->uuid, &l->plan.v.uuid)))
+			l->err = cluster_fail(
+				&l->cl, -XBD_EINUSE,
+				"%s is in use on this host by clients of its former name "
+				"%s: stop them, or use another host",
+				v->name, other->name);
+}
+
 static void finish_look_up(struct worker_volume *v)
 {
 	const struct worker_request *r = &v->request;
@@ -313,6 +327,8 @@ static void finish_look_up(struct worker_volume *v)
 		return;
 	}
 	end_wait(v);
+	if (!l->err && l->opener == OPEN_ON_DEMAND)
+		check_former_name(v);
 	if (l->err == -EBUSY && l->opening.is_admitted)
 		cluster_fail(&l->cl, l->err,
 			     "another host serves volume %s: add --standby to follow it, or "
@@ -416,42 +432,14 @@ enum worker_state worker_volume_state(const struct worker_volume *v)
 	return x->vol.stands_by ? WORKER_STANDBY : WORKER_READY;
 }
 
-/* A directory stands for a socket in it. A path that is cut here is too long for a socket. */
-static void name_socket(char path[CONF_PATH_MAX], const char *label, const char *suffix)
-{
-	size_t len = strlen(path);
-
-	if (len && path[len - 1] == '/')
-		snprintf(path + len, CONF_PATH_MAX - len, "%s.%s", label, suffix);
-}
-
-static void choose_lent_key(struct conf_export *c, const char *volume)
-{
-	char path[sizeof(SERVICE_LENT_KEYS) + XBD_NAME_MAX];
-
-	snprintf(path, sizeof(path), SERVICE_LENT_KEYS "%s", volume);
-	if (access(path, F_OK))
-		return;
-	snprintf(c->volume_key, sizeof(c->volume_key), SERVICE_LENT_KEYS);
-	c->volume_key_command[0] = 0;
-}
-
 static bool make_look_up(struct worker_volume *v)
 {
 	struct look_up *l = look_up_new(&v->worker->hub, &v->task, v->name);
-	char owner[XBD_NAME_MAX + 1] = "";
 
 	v->look_up = l;
 	if (!l)
 		return false;
-	if (v->request.on_demand && strchr(v->name, '@')) { /* it has its volume's NBD socket */
-		snprintf(owner, sizeof(owner), "%.*s", (int)strcspn(v->name, "@"), v->name);
-		l->conf.export.vhost_user[0] = 0;
-	}
-	name_socket(l->conf.export.unix_socket, *owner ? owner : v->label, "nbd");
-	name_socket(l->conf.export.vhost_user, v->label, "vhost");
-	if (v->request.on_demand)
-		choose_lent_key(&l->conf.export, *owner ? owner : v->label);
+	look_up_adapt_settings(l, v->label, v->request.on_demand);
 	l->waits = v->request.waits;
 	l->opener = choose_opener(&v->request);
 	l->declares_lost = v->request.declares_lost;

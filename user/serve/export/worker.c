@@ -12,7 +12,7 @@
 #include "sys/io/service.h"
 
 #define READY_NS     (10 * NS_S) /* a volume that starts for longer must not fail the unit */
-#define BLOCKED_NS   (250 * NS_MS)
+#define PROBE_NS     (250 * NS_MS)
 #define BATCH_ROUNDS 4u
 #define MMAP_BYTES   (128 << 10)
 
@@ -38,42 +38,62 @@ static void tell_service(struct loop_task *t)
 	loop_task_wake_at(t, w->is_ready ? UINT64_MAX : ready_at);
 }
 
-/* Its parking may take until its timeout. */
-static bool is_blocked(const struct worker_volume *v)
-{
-	struct blk *blk = v->export ? &v->export->vol.blk : NULL;
-
-	return v->request.on_demand && blk && export_has_connections(v->export) &&
-	       (blk_waiters(blk).any ||
-		blk_oldest_ns(blk, daemon_now(&v->worker->daemon)) >= BLOCKED_NS);
-}
-
 /* Not a published one: revocations rely on the supervisor, which has stopped. */
 static bool may_serve_on(const struct worker_volume *v)
 {
-	return v->request.on_demand && v->export && !v->demand.grants.clients && !is_blocked(v);
+	return v->request.on_demand && !v->is_stopping && v->export &&
+	       export_has_connections(v->export) && !v->export->parking &&
+	       !v->demand.grants.clients;
 }
 
-/* The second one makes the exports hurry. Volumes serve on until the blocked ones are parked. */
+static void stop_volumes(struct worker *w, bool spares)
+{
+	FOR_WORKER_VOLUMES (v, w)
+		if (v->phase != PHASE_FAILED && (!v->is_stopping || w->daemon.hurry) &&
+		    !(spares && may_serve_on(v)))
+			worker_volume_stop(v);
+	w->stop_stage = spares ? w->stop_stage : STOP_AT_ONCE;
+}
+
+/* The second one makes the exports hurry. */
 static void pass_signal_on(struct worker *w)
 {
-	bool is_new = w->signals != 1u + w->daemon.hurry, waits = false;
-	uint64_t now = daemon_now(&w->daemon);
-
-	w->stop_by_ns =
-		is_new ? now + (w->daemon.hurry ? 0 : EXPORT_STOP_MS * NS_MS) : w->stop_by_ns;
 	w->signals = w->daemon.stopping + w->daemon.hurry;
 	FOR_WORKER_VOLUMES (v, w)
-		waits |= now < w->stop_by_ns && GUARD(BLOCKED_PARKS_FIRST, is_blocked(v));
-	FOR_WORKER_VOLUMES (v, w) {
 		w->is_exit_awaited |= v->export && export_has_clients(v->export);
-		if (v->phase != PHASE_FAILED && (is_new || !v->is_stopping) &&
-		    !(waits && may_serve_on(v)))
-			worker_volume_stop(v);
-	}
-	w->stop_by_ns = waits ? w->stop_by_ns : 0;
-	if (is_new && w->demand.stopping)
+	w->stop_stage = STOP_PROBING;
+	w->probe_until_ns = daemon_now(&w->daemon) + PROBE_NS;
+	stop_volumes(w, GUARD(BLOCKED_PARKS_FIRST, !w->daemon.hurry));
+	if (w->demand.stopping)
 		w->demand.stopping(w->demand.ctx);
+}
+
+static void end_probe(struct worker *w)
+{
+	w->stop_stage = STOP_AFTER_BLOCKED;
+	FOR_WORKER_VOLUMES (v, w) {
+		if (may_serve_on(v) && export_pause(v->export, true)) {
+			(void)export_pause(v->export, false);
+			loop_task_wake(&v->task);
+		} else if (may_serve_on(v)) {
+			worker_volume_stop(v);
+		}
+	}
+}
+
+/* No client is served from its parking until this process has ended, so all park together. */
+static void continue_stop(struct worker *w)
+{
+	bool waits = false;
+
+	if (w->stop_stage == STOP_PROBING && daemon_now(&w->daemon) >= w->probe_until_ns)
+		end_probe(w);
+	FOR_WORKER_VOLUMES (v, w) {
+		if (w->stop_stage == STOP_PROBING && may_serve_on(v))
+			waits |= !export_pause(v->export, true);
+		waits |= v->export && v->export->parking == PARKING_INSISTS;
+	}
+	stop_volumes(w, waits);
 }
 
 static bool lingers(const struct worker *w)
@@ -87,9 +107,11 @@ static int serve_events(struct worker *w, bool may_sleep)
 	int err = loop_receive(&w->daemon.loop, may_sleep);
 
 	hub_receive(&w->hub);
-	if (w->daemon.stopping && (w->signals != 1u + w->daemon.hurry || w->stop_by_ns))
+	if (w->daemon.stopping && w->signals != 1u + w->daemon.hurry)
 		pass_signal_on(w);
 	loop_tasks_run(&w->tasks);
+	if (w->stop_stage != STOP_AT_ONCE)
+		continue_stop(w);
 	return err;
 }
 
@@ -107,10 +129,13 @@ static int run_turn(struct daemon *d, bool may_sleep)
 	struct worker *w = container_of(d, struct worker, daemon);
 	int err = serve_events(w, may_sleep && !loop_tasks_are_ready(&w->tasks) &&
 					  !hub_has_work(&w->hub));
+	uint64_t due_ns;
 
 	for (unsigned i = 0; !err && i < BATCH_ROUNDS && can_batch_grow(w); i++)
 		err = serve_events(w, false);
-	daemon_wake_at(d, min_u64(hub_flush(&w->hub), lingers(w) ? w->linger_until : UINT64_MAX));
+	due_ns = min_u64(hub_flush(&w->hub), lingers(w) ? w->linger_until : UINT64_MAX);
+	daemon_wake_at(d,
+		       w->stop_stage == STOP_PROBING ? min_u64(due_ns, w->probe_until_ns) : due_ns);
 	return err;
 }
 

@@ -39,8 +39,13 @@ struct worker {
 	struct daemon daemon;
 	struct loop_tasks tasks;
 	struct hub hub;
-	unsigned signals;    /* that the volumes know of */
-	uint64_t stop_by_ns; /* 0 = no volume serves on while the worker stops */
+	unsigned signals; /* that the volumes know of */
+	enum {
+		STOP_AT_ONCE,
+		STOP_PROBING,	    /* all are paused, to see whether their requests end */
+		STOP_AFTER_BLOCKED, /* those whose requests have ended serve on */
+	} stop_stage;
+	uint64_t probe_until_ns;
 	struct worker_config cfg;
 	char name[XBD_NAME_MAX + 1];
 	struct list volumes;

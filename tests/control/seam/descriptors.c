@@ -164,6 +164,8 @@ REPLACE(int, accept4, int fd, __SOCKADDR_ARG addr, socklen_t *len, int flags)
 
 REPLACE(int, close, int fd)
 {
+	if (!self) /* a constructor of instrumented code */
+		return REAL(close)(fd);
 	if (fd < 0)
 		return fail_with(EBADF);
 	find_own(fd);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "engine/core/rules.h"
@@ -147,6 +148,8 @@ void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns,
 	XBD_ASSERT(!h->blk->in_flight && !h->blk->history.is_known);
 	h->terms = *terms;
 	h->role = HANDOVER_STANDBY;
+	if (GUARD(NEW_SHARDS_SEARCHED, h->newest != NULL)) /* also for records in files */
+		widen_search(h, co);
 	extend_search(h, co, h->own);
 	extend_search(h, co, h->device);
 	search_for_channels(h, co);

@@ -44,11 +44,12 @@ static bool may_have_been_renamed(uint64_t since)
 	       operator_may_have(DO_rename, NULL, since);
 }
 
-/* A client of the name's former volume keeps new ones out of its host. */
+/* A client of the name's former volume, or of the volume's former name, keeps new ones out. */
 static bool is_name_held(const struct guest *g)
 {
 	FOR_GUESTS(other)
-	if (other->host == g->host && !strcmp(other->name, g->name) && other->volume != g->volume &&
+	if (other->host == g->host &&
+	    !strcmp(other->name, g->name) != (other->volume == g->volume) &&
 	    (other->link.fd || other->connection.end + NOTICE_NS > g->connection.begin))
 		return true;
 	return false;
@@ -156,9 +157,11 @@ static bool may_lose_snapshot(const struct guest *g)
 
 static void check_failure(const struct guest *g, enum link_result result, uint64_t begin)
 {
+	uint64_t stopped_at = systemd_stopped_at(g->host);
+	bool has_stopped =
+		(stopped_at && stopped_at + FINISH_NS > begin) || sim.disturbed_until > begin;
 	bool was_slow =
-		systemd_stopped_at(g->host) && systemd_stopped_at(g->host) + FINISH_NS > begin &&
-		(world.now - begin >= PARKING_NS || g->slow_until >= systemd_stopped_at(g->host));
+		has_stopped && (world.now - begin >= PARKING_NS || g->slow_until > stopped_at);
 
 	if (g->is_remote || !g->volume || (result == LINK_BROKEN && (g->is_excused || was_slow)) ||
 	    operator_may_have(DO_delete, g->volume, g->connection.begin))
@@ -349,11 +352,18 @@ void guests_check_status(void)
 	}
 }
 
-static void report_hang(const struct guest *g)
+static void check_hang(const struct guest *g)
 {
 	struct command *c = command_start(g->host, "status");
 
 	command_await(c);
+	/* The status then names the interrupted command, which an operator must repeat. */
+	if (g->volume && strcmp(get_text(command_json(c), "health"), "healthy") &&
+	    (operator_may_have(DO_delete, g->volume, world.now) ||
+	     operator_may_have(DO_clone, g->volume, world.now))) {
+		process_kill(g->process, SIGKILL);
+		return;
+	}
 	violation("client-hangs", "process %d on %s: %s; %s", g->process->pid,
 		  world.machine[g->host].name, g->name,
 		  json_dumps(json_object_get(command_json(c), "warnings"), 0));
@@ -369,7 +379,7 @@ void guests_dismiss(void)
 	}
 	FOR_GUESTS(g)
 	if (!process_await(g->process, FINISH_NS))
-		report_hang(g);
+		check_hang(g);
 }
 
 unsigned guests_count(void)

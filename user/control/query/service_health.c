@@ -171,6 +171,7 @@ static enum verdict check_service(struct check *c)
 {
 	char path[ADMIN_PATH_MAX];
 	struct admin_question q = {.path = path};
+	enum verdict workers;
 
 	if (admin_path(path, sizeof(path), c->conf->run_dir, SERVICE_KIND, SERVICE_NAME))
 		return SERVICE_IS_FINE;
@@ -185,8 +186,13 @@ static enum verdict check_service(struct check *c)
 	if (!has_gone(q.err)) /* without the socket, run_dir has a finding of its own */
 		return access(path, F_OK) ? SERVICE_IS_FINE
 					  : CONCLUDE(c, SERVICE_IS_UNKNOWN, "%s", q.why);
-	if (check_workers(c) == SERVICE_HANGS) /* a supervisor that stops waits for it */
-		return SERVICE_HANGS;
+	workers = check_workers(c);
+	if (workers == SERVICE_HANGS)
+		return workers;
+	if (workers == SERVICE_IS_FINE)
+		return CONCLUDE(c, SERVICE_IS_AWAITED,
+				"its export service is stopping, and waits for requests to end, so "
+				"other clients there wait");
 	if (are_sockets_held(c->conf))
 		return CONCLUDE(c, SERVICE_IS_AWAITED,
 				"its export service has stopped and has not started again, so "

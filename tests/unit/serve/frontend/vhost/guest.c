@@ -65,15 +65,17 @@ static bool is_connected(struct vhost_device *d)
 	return guest.connected;
 }
 
+#define FIRST_EPOCH 2u
+
 static void save_writer(void *ctx, struct writer_record *record)
 {
 	*record = (struct writer_record){.volume = guest.blk.history.volume, .nshards = 1};
-	record->epoch[0] = (uint32_t)guest.writer_version;
+	record->epoch[0] = FIRST_EPOCH + (uint32_t)guest.writer_version;
 }
 
 static uint32_t find_last_written(const void *ctx, uint32_t shard)
 {
-	return (uint32_t)guest.foreign_version;
+	return FIRST_EPOCH + (uint32_t)guest.foreign_version;
 }
 
 void guest_init(void)

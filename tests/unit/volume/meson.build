@@ -7,3 +7,8 @@ test('volume-node-address',
     executable('test_volume_node_address', 'test_node_address.c', meson.project_source_root() / 'user/volume/node_address.c',
         include_directories: inc, dependencies: [base, dep_cmocka]),
     suite: 'unit')
+test('volume-handover',
+    executable('test_volume_handover', 'test_handover.c', null_frontend,
+        meson.project_source_root() / 'user/volume/handover.c', link_with: block_memory,
+        dependencies: [block, io, dep_cmocka]),
+    suite: 'unit')

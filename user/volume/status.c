@@ -285,8 +285,8 @@ static bool publish_findings(struct volume *vol)
 static uint64_t update_use(struct volume *vol, uint64_t now)
 {
 	struct volume_notice *n = &vol->notice;
-	bool may_report =
-		!vol->cfg->program && (vol->stands_by || (n->is_used && now < n->used_until));
+	bool may_report = opener_is_on_demand(vol->cfg->opener) &&
+			  (vol->stands_by || (n->is_used && now < n->used_until));
 	bool was_owner = GUARD(FORMER_OWNER_REPORTS, vol->handover.own != NULL);
 
 	if (may_report && GUARD(STANDBY_CLIENTS_USE, blk_count_clients(&vol->blk, 1)))

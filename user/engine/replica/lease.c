@@ -104,11 +104,16 @@ void replica_handle_release(struct replica *r, const struct xbd_msg *m)
 {
 	struct replica_shard *sh = replica_find_shard(r, m->h.shard);
 	uint32_t epoch = XBD_VER_EPOCH(m->h.ver);
+	uint64_t parked_until = 0;
 
 	XBD_ASSERT(sh);
+	/* An owner that parks its clients sends an idle LEASE next, which may arrive first. */
+	if (m->h.ver < sh->owner_ver && sh->lease_epoch == epoch && r->now < sh->rests_until &&
+	    XBD_VER_EPOCH(sh->owner_ver) == epoch)
+		parked_until = sh->rests_until;
 	if (sh->lease_epoch == epoch && !sh->closed)
 		sh->leased_at = r->now;
-	if (replica_get_state(r, sh->id)->prom == epoch) { /* else it has a new owner */
+	if (replica_get_state(r, sh->id)->prom == epoch && !parked_until) { /* else it is owned */
 		sh->rests_until = 0;
 		sh->closed = true;
 		sh->owner_ver = max_u64(sh->owner_ver, m->h.ver);
@@ -116,7 +121,8 @@ void replica_handle_release(struct replica *r, const struct xbd_msg *m)
 	/* No lease of this epoch has arrived since the start, so any other one runs on. */
 	if (sh->lease_epoch != epoch)
 		return;
-	sh->lease_until = sh->rests_until = 0;
+	sh->lease_until = 0;
+	sh->rests_until = parked_until;
 	take_commit_point(r, sh, m);
 	save_commit_point(r, sh);
 	replica_answer(r, m, m->from, XBD_T_RELEASED, XBD_S_OK);

@@ -255,9 +255,35 @@ static void a_store_adopts_only_revisions_that_include_its_own(void **state)
 	assert_int_equal(offer_revision(*state, 7, 1), 7);
 }
 
+static void a_parked_volume_stays_in_use_in_either_order(void **state)
+{
+	struct rig *g = *state;
+	const struct sent *a;
+
+	rig_own(g, ALICE, 5, true);
+	rig_lease(g, ALICE, 5, 0);
+	rig_sent(g, XBD_T_LEASED, ALICE);
+	for (unsigned is_swapped = 0; is_swapped < 2; is_swapped++) {
+		struct xbd_send m[2];
+
+		m[0] = rig_ask(g, XBD_T_RELEASE, 5);
+		m[1] = rig_ask(g, XBD_T_LEASE, 5);
+		m[1].ver2 = 10000;
+		for (unsigned i = 0; i < 2; i++) {
+			rig_send(g, ALICE, &m[i ^ is_swapped]);
+			fake_end_all(g->st);
+			rig_sent(g, i ^ is_swapped ? XBD_T_LEASED : XBD_T_RELEASED, ALICE);
+		}
+		assert_int_equal(ask_info(g, SHARD, &a).flags & (XBD_INFO_OWNED | XBD_INFO_CLOSED),
+				 XBD_INFO_OWNED);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_parked_volume_stays_in_use_in_either_order,
+						rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(late_packets_do_not_reopen_a_released_shard,
 						rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(

@@ -334,7 +334,8 @@ static int check_status(void *guest)
 	command_await(c);
 	count_event("waits");
 	task_sleep(NOTICE_NS); /* the cause may just have ended */
-	if (g->waits_since == since && systemd_changed_at(g->host) + NOTICE_NS < c->span.begin &&
+	if (since && g->waits_since == since &&
+	    systemd_changed_at(g->host) + NOTICE_NS < c->span.begin &&
 	    !strcmp(get_text(command_json(c), "health"), "healthy"))
 		violation("healthy-but-waits", "process %d on %s has waited for %s for %.0f s",
 			  g->process->pid, world.machine[g->host].name, g->name,

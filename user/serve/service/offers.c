@@ -109,20 +109,20 @@ void offer_mark_open(const struct offer *o, bool is_open)
 void offer_handle(struct offer *o, struct assignment_event event)
 {
 	uint64_t now = service_now(o->service);
-	struct service_worker *before = offer_worker(o);
-	bool is_stopping = o->service->daemon.stopping;
+	struct service_worker *workers = o->service->worker;
+	unsigned before = o->assignment.worker;
 	struct assignment_effects effects = assignment_step(&o->assignment, &event, now);
 
-	if (!before && offer_worker(o))
-		offer_worker(o)->nvolumes++;
-	if (before && !offer_worker(o)) {
-		before->nvolumes--;
-		before->used_ns = now;
+	if (!before && o->assignment.worker)
+		workers[o->assignment.worker - 1].nvolumes++;
+	if (before && !o->assignment.worker) {
+		workers[before - 1].nvolumes--;
+		workers[before - 1].used_ns = now;
 		offer_set_paths(o, NULL, 0);
 	}
 	if (effects.mark)
 		offer_mark_open(o, effects.mark == MARK_SET);
-	if (effects.reopen && !is_stopping)
+	if (effects.reopen && !o->service->daemon.stopping)
 		offer_request_opening(
 			o, (struct cargo){.recovers = effects.reopen == REOPEN_TO_RECOVER});
 }

@@ -50,6 +50,7 @@ struct cluster {
 	struct silent_node silent[CLUSTER_SILENT_MAX];
 	unsigned nsilent;
 	bool awaits_once; /* nor does a query with a longer timeout wait for those */
+	bool doubts_name; /* too few nodes have replied to the last revision_check_name */
 	/* Replaces the sleep of a process that must stay responsive; may be NULL. */
 	void (*sleep_ms)(void *ctx, unsigned ms);
 	void *sleep_ctx;

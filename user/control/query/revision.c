@@ -95,8 +95,10 @@ int revision_check_quorum(struct cluster *cl, const struct nodes *nodes)
 int revision_check_name(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
 {
 	struct revisions r;
+	int err = revisions_query(cl, nodes, &r);
 
-	if (revisions_query(cl, nodes, &r) || /* a damaged record need not concern this volume */
+	cl->doubts_name = r.replies * 2 <= v->replicas;
+	if (err || /* a damaged record need not concern this volume */
 	    (!GUARD(NAME_AFTER_OVERFLOW, !revision_lists_all(&r.lost, &r.ours.at)) &&
 	     !revision_has_renamed(&r.lost, &r.ours.at, v)))
 		return revision_check_revived(cl, v);

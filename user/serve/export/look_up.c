@@ -49,10 +49,11 @@ static int load_plan(struct look_up *l)
 				  : volume_plan_open(&l->plan, &l->cl, &l->opening);
 }
 
-/* Checks that need the stores were skipped then. A snapshot is not found without them. */
+/* Checks that need the stores were skipped then. They may also have returned after the first. */
 static bool are_stores_silent(const struct look_up *l)
 {
-	return !l->plan.snapshot && l->cl.nsilent * 2 >= l->plan.v.replicas;
+	return GUARD(NAME_CHECK_HAD_REPLIES, l->cl.doubts_name) ||
+	       (!l->plan.snapshot && l->cl.nsilent * 2 >= l->plan.v.replicas);
 }
 
 /* The volume's last owner may have died together with a node and a member of etcd. */
@@ -90,7 +91,8 @@ static bool is_name_current(struct look_up *l)
 	if (!GUARD(NAME_NEEDS_NODES, are_stores_silent(l)))
 		return true;
 	cluster_close(&l->cl);
-	return !cluster_get_volume(&l->cl, l->name, &v) && uuid_equal(&v.uuid, &l->plan.v.uuid);
+	return !cluster_get_volume(&l->cl, l->plan.v.name, &v) &&
+	       uuid_equal(&v.uuid, &l->plan.v.uuid);
 }
 
 /* A missing record alone proves nothing, because the metadata may have been lost. */

@@ -15,7 +15,6 @@ struct attempt {
 	struct attempt *next;
 	const struct guest *guest;
 	struct model_write *write;
-	uint64_t replied_at; /* also with an error */
 };
 
 static PER_SEED struct guest *guests;
@@ -112,14 +111,14 @@ static bool is_rival(const struct attempt *a, const struct guest *g)
 	return a->guest->volume == g->volume && a->guest->host != g->host;
 }
 
-/* If another host has outrun a write that waits, all clients of this host are fenced. */
+/* Connections that are open at the same time count as one writer, until that is fenced (H1). */
 static uint64_t find_first_risk(const struct guest *g)
 {
 	uint64_t since = g->began_at;
 
 	for (const struct attempt *a = attempts; a; a = a->next)
 		if (a->guest->volume == g->volume && a->guest->host == g->host &&
-		    a->write->span.begin < since && a->replied_at >= g->began_at)
+		    a->write->span.begin < since && a->guest->trusted_until >= g->began_at)
 			since = a->write->span.begin;
 	return since;
 }
@@ -195,12 +194,18 @@ static void check_read(const struct guest *g, unsigned block, uint64_t begin, ui
 static struct attempt *add_attempt(struct guest *g, unsigned block)
 {
 	struct model_write *w = model_add_write(g->volume, NULL);
-	const struct attempt a = {.next = attempts, .guest = g, .write = w, .replied_at = NEVER};
+	const struct attempt a = {.next = attempts, .guest = g, .write = w};
 
 	attempts = memcpy(malloc(sizeof(a)), &a, sizeof(a));
 	w->block = block;
 	w->value = ++last_value;
 	return attempts;
+}
+
+static void end_trust(struct guest *g)
+{
+	if (g->trusted_until == NEVER)
+		g->trusted_until = world.now;
 }
 
 static enum link_result make_request(struct guest *g, unsigned block, bool writes)
@@ -213,8 +218,8 @@ static enum link_result make_request(struct guest *g, unsigned block, bool write
 	g->waits_since = 0;
 	if (world.now - begin >= PARKING_NS)
 		g->slow_until = world.now;
-	if (a)
-		a->replied_at = world.now;
+	if (result == LINK_FAILED)
+		end_trust(g);
 	trace("guest: %s block %u of %s, value %lu: result %d", w ? "write" : "read", block,
 	      g->name, value, result);
 	if (result) {
@@ -278,6 +283,7 @@ static int run_guest(void *guest)
 	}
 	link_close(&g->link, chance(70));
 	g->connection.end = world.now;
+	end_trust(g);
 	trace("guest leaves %s", g->name);
 	return 0;
 }
@@ -291,6 +297,7 @@ struct guest *guest_start(unsigned host, const char *name, bool is_remote)
 				    process_spawn(is_remote ? REMOTE_MACHINE : host, run_guest, g),
 			    .host = host,
 			    .name = name,
+			    .trusted_until = NEVER,
 			    .is_remote = is_remote,
 			    .only_reads = strchr(name, '@') || chance(25)};
 	return guests = g;

@@ -52,6 +52,7 @@ struct guest {
 	uint64_t began_at;	     /* its first handshake */
 	uint64_t served_at;	     /* the end of the first request on this connection; 0 = none */
 	uint64_t wrote_at;	     /* ... and of its first write on any */
+	uint64_t trusted_until;	     /* its first error, or its end */
 	uint64_t slow_until;	 /* the reply to its last request that has outlasted a parking */
 	uint64_t waits_since;	 /* 0 = it does not wait */
 	uint64_t reported_since; /* the last wait for which the status was checked */

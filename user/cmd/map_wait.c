@@ -140,9 +140,7 @@ static bool is_namesake_open(struct cli *c)
 	o.volume = strchr(o.name, '@') ? o.volume : open;
 	err = volume_plan_look_up(p, &cl, &o);
 	is_other = err ? err == -ERR_METADATA_OUTDATED
-		       : p->is_renamed || !uuid_equal(p->snapshot ? &p->snapshot->record.snapshot.id
-								  : &p->v.uuid,
-						      &open);
+		       : p->is_renamed || !uuid_equal(volume_plan_identity(p), &open);
 	volume_plan_delete(p);
 	cluster_close(&cl);
 	return is_other;

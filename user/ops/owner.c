@@ -366,9 +366,9 @@ int owner_check_other_clients(struct cluster *cl, const struct meta_volume *v)
 	struct deadline d = {VACATE_MS};
 	int err;
 
-	while ((err = check_notices(cl, v)) == -EBUSY && !cluster_wait(cl, &d))
+	while ((err = check_notices(cl, v)) == -EBUSY && !(err = cluster_wait(cl, &d)))
 		;
-	return err == -EBUSY ? check_notices(cl, v) : err;
+	return err == -ETIMEDOUT ? -EBUSY : err;
 }
 
 int owner_evict_unused(struct owner *o, const struct meta_volume *v)

@@ -56,6 +56,12 @@ int volume_plan_open(struct volume_plan *p, struct cluster *cl, struct volume_op
 void volume_plan_free(struct volume_plan *p);
 /* The same for a plan from malloc(), which is freed too. NULL is fine. */
 void volume_plan_delete(struct volume_plan *p);
+/* The UUID of its snapshot, or else of its volume. */
+static inline const struct xbd_uuid *volume_plan_identity(const struct volume_plan *p)
+{
+	return p->snapshot ? &p->snapshot->record.snapshot.id : &p->v.uuid;
+}
+
 /* -1: this host is not a named standby. It may read the settings. */
 int volume_find_standby_rank(const struct meta_volume *v, const struct xbd_conf *conf);
 /* How to open it: the plan and `conf` have to stay. */

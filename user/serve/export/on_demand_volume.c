@@ -200,8 +200,6 @@ void on_demand_handle(struct worker_volume *v, enum demand_event event)
 
 static enum demand_event compare_names(const struct look_up *l, const struct volume_config *open)
 {
-	const struct view_plan *snapshot = l->plan.snapshot;
-
 	if (l->is_worth_waiting)
 		return DEMAND_NAME_UNKNOWN;
 	if (l->err == -ERR_METADATA_OUTDATED || l->plan.is_renamed)
@@ -210,9 +208,9 @@ static enum demand_event compare_names(const struct look_up *l, const struct vol
 		return DEMAND_NAME_MISSING;
 	if (!l->is_named)
 		return DEMAND_NAME_UNKNOWN;
-	if (!uuid_equal(snapshot ? &snapshot->record.snapshot.id : &l->plan.v.uuid, &open->uuid))
+	if (!uuid_equal(volume_plan_identity(&l->plan), &open->uuid))
 		return DEMAND_NAME_REUSED;
-	return !snapshot && GUARD(NEW_CLIENT_AWAITS_SIZE, l->plan.v.size > open->size)
+	return !l->plan.snapshot && GUARD(NEW_CLIENT_AWAITS_SIZE, l->plan.v.size > open->size)
 		       ? DEMAND_NAME_GROWN
 		       : DEMAND_NAME_SAME;
 }

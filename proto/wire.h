@@ -147,6 +147,7 @@ enum xbd_type {
 /* `commit` of a WRITE with ZERO: the store writes blocks of zeroes, as if they had been sent. */
 /* It is no flag: a store may share the XDP program of an older one, which drops unknown flags. */
 #define XBD_WRITE_ALLOCATES    0x80u
+#define XBD_PROMISED_AGE_SHIFT 32      /* `ver2`: 1 + the ms since the last WRITE; 0 = not known */
 #define XBD_PROMISED_ALLOCATES 0x1000u /* `ver2` of PROMISED: the store supports that */
 
 /* Flags. */

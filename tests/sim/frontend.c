@@ -195,6 +195,13 @@ static bool has_device(void *ctx)
 	return h->sim->play && h->sim->lines.at[h->id - HOST_CO0].is_mapped;
 }
 
+static bool has_shared_device(void *ctx)
+{
+	const struct host *h = ctx;
+
+	return h->sim->play && h->sim->lines.at[h->id - HOST_CO0].has_guest;
+}
+
 /* The last phase needs an owner that stays, and each handover uses up an instance. */
 static bool is_pinned(void *ctx)
 {
@@ -205,8 +212,10 @@ static bool is_pinned(void *ctx)
 
 static void init_handover(struct host *h)
 {
-	const struct handover_hooks hooks = {
-		.is_pinned = is_pinned, .has_device = has_device, .ctx = h};
+	const struct handover_hooks hooks = {.is_pinned = is_pinned,
+					     .has_device = has_device,
+					     .has_shared_device = has_shared_device,
+					     .ctx = h};
 
 	handover_init(&h->front->handover, &h->front->blk, &hooks, false);
 }

@@ -24,6 +24,7 @@ struct lines {
 		uint64_t written_at;   /* when its newest acknowledged write was issued */
 		uint32_t first_epoch[CHECKER_SHARDS]; /* of its coordinator; 0 = not served yet */
 		bool is_mapped;			      /* the device takes part in handovers */
+		bool has_guest;			      /* ... or a shared one does */
 		uint32_t served[CHECKER_SHARDS];      /* as in struct line_served */
 	} at[LINES_MAX];
 	uint32_t written_in[CHECKER_SHARDS]; /* last epoch in which a write was completed */

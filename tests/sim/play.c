@@ -67,11 +67,6 @@ static void wait_for_volume(struct play *p)
 	start_as(p, &(struct co_standby_config){.silence_ms = 5000, .only_watches = true});
 }
 
-static void change_client(struct play *p)
-{
-	front_reconnect(the_co(p));
-}
-
 static bool serves(struct play *p)
 {
 	return the_co(p)->alive && co_is_serving(the_co(p)->co);
@@ -282,7 +277,7 @@ static void still_hold(struct play *p)
 	X("CO watch", wait_for_volume, NULL, "as export --wait does")                              \
 	X("CO find the volume free", play_finds_volume_free, NULL, "while it watches")             \
 	X("CO find the volume in use", play_finds_volume_in_use, NULL, "while it watches")         \
-	X("CO get a new client", change_client, NULL, "the old one leaves without its replies")    \
+	X("CO get a new client", play_change_client, NULL, "the old one leaves without replies")   \
 	X("CO park its clients", play_park, NULL, "and a new process adopts them")                 \
 	X("CO lose its clients", play_disconnect, NULL, "which have no requests")                  \
 	X("CO get a second client", play_add_client, NULL, "which sends the next requests")        \
@@ -296,6 +291,7 @@ static void still_hold(struct play *p)
 	X("CO has not written", play_has_not_written, NULL, "whatever rule is off")                \
 	X("CO want the volume if unused", play_want_unused, NULL, "as map --wait does")            \
 	X("CO map a device", play_map, NULL, "which outlives its process")                         \
+	X("CO map a shared device", play_map_shared, NULL, "for the target of a migration")        \
 	X("device of CO resume", play_device_resumes, NULL, "by now")                              \
 	X("device of CO is stale", play_device_is_stale, NULL, "and was removed")                  \
 	X("CO has the volume", has_volume, NULL, "no standby has taken it")                        \

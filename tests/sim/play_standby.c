@@ -13,6 +13,11 @@ void play_map(struct play *p)
 	*is_mapped(p) = true;
 }
 
+void play_map_shared(struct play *p)
+{
+	p->s->lines.at[the_co(p)->id - HOST_CO0].has_guest = true;
+}
+
 void play_device_resumes(struct play *p)
 {
 	if (!*is_mapped(p) || the_co(p)->front->handover.role != HANDOVER_SERVING)
@@ -44,6 +49,11 @@ void play_park(struct play *p)
 {
 	if (!cohost_park(the_co(p)))
 		play_wrong(p, "it is no standby, or has requests");
+}
+
+void play_change_client(struct play *p)
+{
+	front_reconnect(the_co(p));
 }
 
 void play_add_client(struct play *p)

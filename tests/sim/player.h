@@ -234,9 +234,11 @@ void play_finish_change(struct play *p);
 /* The coordinator that the sentence begins with. */
 /* play_standby.c */
 void play_map(struct play *p);
+void play_map_shared(struct play *p);
 void play_device_resumes(struct play *p);
 void play_device_is_stale(struct play *p);
 void play_want_unused(struct play *p);
+void play_change_client(struct play *p);
 void play_add_client(struct play *p);
 void play_summon(struct play *p);
 void play_begin_reload(struct play *p);

@@ -44,6 +44,7 @@ struct cluster {
 	char keys_why[CONF_WHY_MAX + 32];		      /* why the key file cannot be used */
 	const char *command; /* "node drain": shown to those who wait for its locks */
 	bool lacks_metadata; /* cluster_open has failed */
+	bool uses_copy;	     /* a look-up has fallen back to this host's cached copy */
 	bool has_changed;    /* set by the operations that succeed if all is as requested already */
 	bool is_manager;     /* nobody has asked for what it does */
 	int64_t since_ms;    /* a site that has failed since then is not tried again; 0 = now */

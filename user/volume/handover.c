@@ -15,6 +15,7 @@
 #define OVERLAP_NS (500 * NS_MS)
 /* ... so their first write can wait longer, for a writer that sends requests less often. */
 #define LONG_QUIET_NS (3 * NS_S)
+#define LATE_NS	      NS_S /* a replica may complete a write after its majority has */
 
 static bool is_blocked(const struct handover *h)
 {
@@ -237,6 +238,14 @@ static const struct writer_record *find_own_record(const struct handover *h)
 	return h->own ?: h->device;
 }
 
+/* The source of a migration has stopped before the target's first write. */
+static bool is_outlived(const struct handover *h, const struct co *co)
+{
+	return h->change_waits_since && !h->wishes.summoned &&
+	       co_foreign_write_at(co) > h->change_waits_since + LATE_NS &&
+	       h->hooks.has_shared_device(h->hooks.ctx) && XBD_RULE(H5_OUTLIVED);
+}
+
 static enum handover_event acquire(struct handover *h, const struct co *co)
 {
 	struct writer_history *history = &h->blk->history;
@@ -253,14 +262,16 @@ static enum handover_event acquire(struct handover *h, const struct co *co)
 			XBD_RULE(H3_DEVICE) ? writer_judge(h->device, history) : WRITER_CURRENT;
 	if (h->role == HANDOVER_STANDBY) {
 		/* The other writer is gone, but it has changed what these clients have read. */
-		if (is_blocked(h) && writer_judge(h->own, history) == WRITER_OLD &&
-		    XBD_RULE(H4_OUTRUN))
+		if (is_outlived(h, co) ||
+		    (is_blocked(h) && writer_judge(h->own, history) == WRITER_OLD &&
+		     XBD_RULE(H4_OUTRUN)))
 			blk_mark_all_writers(h->blk);
 		h->verdict.fenced_clients = blk_judge_writers(h->blk, find_own_record(h));
 		blk_resume(h->blk);
 		delay_first_write(h, co);
 	}
 	drop_device(h);
+	h->change_waits_since = 0;
 	h->role = HANDOVER_SERVING;
 	h->unused_at = blk_now(h->blk) + (h->wishes.wants_unused ? MAP_NS : RECONNECT_NS);
 	return HANDOVER_ACQUIRED;
@@ -274,6 +285,8 @@ static void configure_standby(struct handover *h, struct co *co)
 	waiters.writer |= h->device != NULL;
 	follow_clients(h);
 	h->rival.blocks_write &= waiters.change;
+	if (!waiters.change || !h->change_waits_since)
+		h->change_waits_since = waiters.change ? blk_now(h->blk) : 0;
 	waiters.any &= !is_blocked(h);
 	cfg = make_config(h, waiters.writer);
 	cfg.only_readers = waiters.only_readers && !h->device;

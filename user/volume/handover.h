@@ -51,6 +51,8 @@ struct handover_hooks {
 	bool (*is_pinned)(void *ctx);
 	/* Whether that client is a mapped device, which can wait if this host is fenced. */
 	bool (*has_device)(void *ctx);
+	/* Whether a shared device is mapped. It keeps its requests after its user has died. */
+	bool (*has_shared_device)(void *ctx);
 	void *ctx;
 };
 
@@ -96,6 +98,7 @@ struct handover {
 	bool had_path;	     /* its last clients included an active path */
 	uint64_t away_until; /* it has vacated the volume, and takes it only for a client */
 	uint64_t writes_at;  /* writes are held at least until then; 0 = they are not */
+	uint64_t change_waits_since; /* as a standby; 0 = no write waits */
 	struct handover_rival rival;
 	enum co_handover last_request;
 };

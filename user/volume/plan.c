@@ -200,6 +200,7 @@ struct volume_config volume_plan_config(const struct volume_plan *p, const struc
 		.standby_named = place >= 0,
 		.standby_rank = place >= 0 ? (uint32_t)place : p->v.standbys.n,
 		.digest = meta_volume_digest(&p->v),
+		.is_cached = p->is_cached,
 		.limits = p->v.limits,
 		.key = p->has_key ? &p->key : NULL,
 		.is_clone = meta_is_clone(&p->v),
@@ -268,6 +269,7 @@ int volume_plan_look_up(struct volume_plan *p, struct cluster *cl, const struct 
 	    (err ? err == -XBD_ENOTFOUND : !uuid_equal(&p->v.uuid, &o->volume)))
 		err = follow_rename(p, cl, o, err);
 	view_plan_label(o->name, p->label);
+	p->is_cached = cl->uses_copy;
 	return err;
 }
 

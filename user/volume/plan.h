@@ -18,6 +18,7 @@ struct volume_plan {
 	struct view_plan *snapshot;   /* NULL = the volume itself is used */
 	struct lock_holder *hold;     /* of that snapshot, from volume_plan_open on */
 	char label[XBD_NAME_MAX + 1]; /* the name that was looked up, shortened if need be */
+	bool is_cached;		      /* it may come from this host's cached copy */
 	bool is_renamed;	      /* that is not its name any more */
 };
 

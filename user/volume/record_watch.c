@@ -238,6 +238,18 @@ uint32_t record_watch_digest(const struct record_watch *w)
 	return w ? __atomic_load_n(&w->digest, __ATOMIC_RELAXED) : 0;
 }
 
+bool record_watch_is_failing(struct record_watch *w)
+{
+	bool is_failing;
+
+	if (!w)
+		return false;
+	pthread_mutex_lock(&w->thread->mutex);
+	is_failing = w->thread->is_failing;
+	pthread_mutex_unlock(&w->thread->mutex);
+	return is_failing;
+}
+
 int record_watch_find_store(struct record_watch *w, const struct xbd_uuid *store,
 			    char name[XBD_NAME_MAX + 1])
 {

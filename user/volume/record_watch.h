@@ -43,6 +43,8 @@ void record_watch_add(struct record_watch *w, const struct volume_node *node);
 void record_watch_set_rest(struct record_watch *w, bool rests, bool stands_by);
 /* As by meta_volume_digest(), if ops->grown is set; 0 = not read yet. A change wakes the task. */
 uint32_t record_watch_digest(const struct record_watch *w);
+/* The last attempt to read the metadata has failed. */
+bool record_watch_is_failing(struct record_watch *w);
 /* As node_addresses.find_store, by the metadata as it was last read. */
 int record_watch_find_store(struct record_watch *w, const struct xbd_uuid *store,
 			    char name[XBD_NAME_MAX + 1]);

@@ -54,6 +54,15 @@ bool volume_is_blind(const struct volume *vol)
 	return vol->co && co_standby_state(vol->co) == CO_STANDBY_BLIND;
 }
 
+bool volume_knows_size(const struct volume *vol)
+{
+	if (vol->handover.role == HANDOVER_SERVING)
+		return true;
+	return !vol->wanted_size && !vol->is_outgrown && !volume_is_blind(vol) &&
+	       !record_watch_is_failing(vol->records) &&
+	       (!vol->cfg->is_cached || record_watch_digest(vol->records));
+}
+
 uint32_t volume_served_epoch(const struct volume *vol, uint32_t index)
 {
 	struct co_shard_status s;

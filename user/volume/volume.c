@@ -255,6 +255,8 @@ static void init_handover(struct volume *vol, const struct volume_config *cfg,
 	const struct opener_rules rules = opener_rules(cfg->opener);
 	const struct handover_hooks hooks = {.is_pinned = ops->is_pinned ?: has_no_device,
 					     .has_device = ops->has_device ?: has_no_device,
+					     .has_shared_device =
+						     ops->has_shared_device ?: has_no_device,
 					     .ctx = ctx};
 
 	vol->stands_by = rules.start == START_AS_STANDBY && !cfg->snapshot;

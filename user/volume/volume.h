@@ -90,6 +90,7 @@ struct volume_config {
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
 	uint32_t free_epoch;   /* as in co_open_if_free; 0 = it fences any owner */
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
+	bool is_cached;	       /* that record may be from this host's cached copy */
 };
 
 static inline bool volume_names_host(const struct volume_config *cfg)
@@ -124,6 +125,7 @@ struct volume_ops {
 	/* As in struct handover_hooks. */
 	bool (*is_pinned)(void *ctx);
 	bool (*has_device)(void *ctx);
+	bool (*has_shared_device)(void *ctx);
 	/* What a standby waits for, and whether that is normal. NULL: it owns the volume. */
 	void (*waiting)(void *ctx, bool well, const char *text);
 };
@@ -333,6 +335,8 @@ int volume_take_space(struct volume *vol, uint64_t offset, uint64_t bytes);
 bool volume_is_fenced(const struct volume *vol);
 /* It stands by, and reaches too few nodes to tell whether the volume has an owner. */
 bool volume_is_blind(const struct volume *vol);
+/* False: it is a standby that may have missed a resize. */
+bool volume_knows_size(const struct volume *vol);
 /* It is a standby, and has not begun to take the volume. */
 bool volume_only_watches(const struct volume *vol);
 /* The last epoch in which this process served the shard. */

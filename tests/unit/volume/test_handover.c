@@ -12,12 +12,13 @@ static struct co {
 		must_vacate;
 	enum co_handover request;
 	uint32_t last_written;
+	uint64_t foreign_write_at;
 	struct co_standby_config cfg;
 	unsigned configurations, checks;
 } co;
 
 static struct handover h;
-static bool is_mapped;
+static bool is_mapped, is_shared;
 static const struct blk_request change = {.op = BLK_ZERO, .len = XBD_BLOCK_SIZE};
 
 #define FACT(type, name, value, ...)                                                               \
@@ -35,6 +36,7 @@ FACT(bool, co_is_borrowed, c->is_borrowed)
 FACT(enum co_handover, co_handover_state, c->request)
 FACT(uint32_t, co_next_hold_ms, 0)
 FACT(uint32_t, co_last_written, c->last_written, uint32_t index)
+FACT(uint64_t, co_foreign_write_at, c->foreign_write_at)
 FACT(bool, co_is_recalled, c->is_recalled, uint64_t now_ns)
 FACT(bool, co_is_asked_to_vacate, c->must_vacate, uint64_t now_ns)
 FACT(bool, co_is_wanted_if_unused, false, uint64_t now_ns)
@@ -81,14 +83,20 @@ static bool has_device(void *ctx)
 	return false;
 }
 
+static bool has_shared_device(void *ctx)
+{
+	return is_shared;
+}
+
 static int set_up_handover(void **state)
 {
 	int err = set_up(state);
 
 	co = (struct co){0};
-	is_mapped = false;
+	is_mapped = is_shared = false;
 	blk.history.volume.b[0] = 1;
-	handover_init(&h, &blk, &(struct handover_hooks){is_pinned, has_device}, true);
+	handover_init(&h, &blk, &(struct handover_hooks){is_pinned, has_device, has_shared_device},
+		      true);
 	return err;
 }
 
@@ -319,6 +327,32 @@ static void readers_become_writers_only_if_a_blocked_write_was_outrun(void **sta
 	}
 }
 
+static void a_shared_device_is_fenced_if_its_first_write_was_outlived(void **state)
+{
+	for (unsigned row = 0; row < 4; row++) {
+		const struct handover_wishes wishes = {.summoned = row == 2};
+		struct null_request r = {change};
+
+		blk_hold(&blk);
+		blk.history.is_known = false;
+		stand_by();
+		assert_int_equal(null_submit(&a, &r), 0);
+		settle();
+		memory.now_ns += NS_S;
+		assert_int_equal(step(), HANDOVER_NOTHING);
+		co.foreign_write_at = memory.now_ns + NS_S + (row != 0);
+		co.last_written = EPOCH + 1;
+		memory.now_ns += 10 * NS_S;
+		assert_int_equal(step(), HANDOVER_NOTHING);
+		is_shared = row != 1;
+		co.is_serving = co.has_begun = true;
+		assert_int_equal(handover_step(&h, &co, &wishes), HANDOVER_ACQUIRED);
+		assert_int_equal(b.channel.fenced, row == 3);
+		settle();
+		a.channel.wrote = false;
+	}
+}
+
 #define CASE(fn) cmocka_unit_test_setup_teardown(fn, set_up_handover, tear_down_handover)
 
 int main(void)
@@ -336,6 +370,7 @@ int main(void)
 		CASE(the_first_write_stays_delayed_after_a_withdrawn_request),
 		CASE(only_a_borrower_counts_a_recall),
 		CASE(a_standby_parks_with_the_record_of_its_last_ownership),
+		CASE(a_shared_device_is_fenced_if_its_first_write_was_outlived),
 		CASE(idle_time_does_not_count_as_reading),
 		CASE(readers_become_writers_only_if_a_blocked_write_was_outrun),
 	};

@@ -57,6 +57,7 @@ static int open_records(struct cluster *cl, const char *name, enum scope scope)
 	cluster_note(cl, "opening volume %s with this host's cached copy of the metadata", name);
 	cluster_close(cl);
 	cl->meta = copy;
+	cl->uses_copy = true;
 	return 0;
 }
 

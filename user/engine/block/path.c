@@ -15,7 +15,7 @@ void blk_path_open(struct blk_path *p, struct blk *b, const struct blk_channel_o
 	blk_channel_close(&p->channel); /* a standby is no client */
 	p->state = BLK_PATH_STANDBY;
 	p->cause = NULL;
-	p->is_ready = false;
+	p->is_ready = p->has_expired = false;
 	list_append(&b->paths, &p->link);
 	blk_path_set_expiry(p, expires_at);
 }

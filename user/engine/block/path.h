@@ -27,11 +27,12 @@ struct blk_path {
 	bool is_shared;		       /* paths of other clients may be active beside it */
 
 	enum blk_path_state state;
+	bool is_ready;	   /* by blk_path_set_ready */
 	const char *cause; /* of its death */
+	bool has_expired;  /* ... which was that the client fell silent */
 
 	/* private */
 	struct list_node link;
-	bool is_ready;
 	uint64_t expires_at;
 };
 

@@ -32,8 +32,10 @@ void blk_end_active_paths(struct blk *b, const char *cause)
 void blk_expire_paths(struct blk *b)
 {
 	FOR_BLK_PATHS (p, b) {
-		if (*b->cfg.now_ns >= p->expires_at)
+		if (p->state != BLK_PATH_DEAD && *b->cfg.now_ns >= p->expires_at) {
+			p->has_expired = true;
 			blk_path_end(p, "its keep-alive has timed out");
+		}
 		if (p->state != BLK_PATH_DEAD)
 			blk_path_set_expiry(p, p->expires_at);
 	}

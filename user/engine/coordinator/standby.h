@@ -95,5 +95,7 @@ void co_abandon(struct co *co);
 
 /* Of a shard that serves: no other owner has completed a write to it in a later epoch than this. */
 uint32_t co_last_written(const struct co *co, uint32_t index);
+/* When an earlier owner last wrote, by this host's clock. 0 = no store has reported a time. */
+uint64_t co_foreign_write_at(const struct co *co);
 
 #endif

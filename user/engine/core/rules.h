@@ -123,6 +123,8 @@
 	X(S17_BYSTANDER, "a client that has not written itself is no such writer")                 \
 	X(S18_ANNOUNCED, "a writer is announced before its host can request the volume")           \
 	X(H4_OUTRUN, "a blocked write fails if another host has written meanwhile")                \
+	X(H5_OUTLIVED,                                                                             \
+	  "a guest's device fails if another host wrote while its first write waited")             \
 	X(S19_FLATTEN, "flattening waits while a borrowed volume may go back to a writer")         \
 	X(H1_WRITERS, "a client that wrote before another host did gets only errors")              \
 	X(H2_PRESENT, "a held request resumes only while its client waits for it")                 \

@@ -94,6 +94,7 @@ struct replica_shard {
 	uint32_t lease_epoch;	   /* it was granted in; 0 = not known */
 	uint64_t leased_at;	   /* last time that any owner had it, 0 = never in this start */
 	uint64_t heard_at;	   /* last promise or lease of any owner, likewise */
+	uint64_t written_at;	   /* last WRITE outside the book, likewise */
 	uint64_t watched_until;	   /* a standby has polled the shard lately */
 	bool closed;		   /* the last owner has released it, or there was none */
 	uint64_t commit_point;	   /* counts if its epoch is the promised one */

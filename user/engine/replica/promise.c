@@ -11,6 +11,14 @@
 
 #include "engine/replica/internal.h"
 
+static uint64_t encode_write_age(const struct replica *r, const struct replica_shard *sh)
+{
+	uint64_t age =
+		sh->written_at ? min_u64(1 + (r->now - sh->written_at) / NS_MS, UINT32_MAX) : 0;
+
+	return age << XBD_PROMISED_AGE_SHIFT;
+}
+
 static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t peer, uint64_t ver,
 			   uint64_t stamp, uint8_t status)
 {
@@ -22,7 +30,8 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.shard = sh->id,
 		.ver = ver,
 		.ver2 = XBD_PROMISED_COPIES | XBD_PROMISED_BOOKS | XBD_PROMISED_PLACEHOLDERS |
-			XBD_PROMISED_RANGES | XBD_PROMISED_ALLOCATES | disk_report_encode(r->disk),
+			XBD_PROMISED_RANGES | XBD_PROMISED_ALLOCATES | disk_report_encode(r->disk) |
+			encode_write_age(r, sh),
 		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,

@@ -43,6 +43,8 @@ static void handle_written(struct store_op *op)
 	if (req->type == XBD_T_WRITE) {
 		if (status == XBD_S_OK) {
 			r->counters.writes++;
+			if (req->block < XBD_BOOK_AT)
+				sh->written_at = r->now;
 			replica_remember_done(r, req);
 		}
 		replica_queue_ack(r, req, status);

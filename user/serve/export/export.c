@@ -119,6 +119,7 @@ static const struct volume_ops volume_callbacks = {
 	.overwritten = export_fence_device,
 	.is_pinned = export_is_mapped,
 	.has_device = export_has_device,
+	.has_shared_device = export_has_shared_device,
 	.waiting = export_note_wait,
 };
 
@@ -366,7 +367,8 @@ static void serve_clients(struct export *x)
 	int err;
 
 	move_requests(x);
-	export_follow_epochs(x); /* the volume may be handed over in this iteration */
+	if (GUARD(EPOCHS_BEFORE_HANDOVER, true)) /* one may follow in this iteration */
+		export_follow_epochs(x);
 	err = x->vol.snapshot ? 0 : volume_run_standby(&x->vol);
 	if (!err && x->parking) {
 		continue_parking(x);

@@ -142,6 +142,7 @@ static void look_up_on_demand(struct look_up *l)
 	bool uses_copy =
 		is_first && is_parked && !meta_last_copy_load_own(&l->cl.meta, &l->conf, l->name);
 
+	l->cl.uses_copy = uses_copy;
 	l->opening.epoch = 0;
 	l->err = load_quickly(l);
 	if (may_blame_haste(l->err)) {

@@ -169,6 +169,13 @@ bool export_has_device(void *ctx)
 	       is_of_line(x, &d, x->served.id);
 }
 
+bool export_has_shared_device(void *ctx)
+{
+	struct mapped_device d;
+
+	return find_device(ctx, &d) && d.is_shared;
+}
+
 static void log_line_error(const struct export *x, int err)
 {
 	if (err)

@@ -146,6 +146,7 @@ int export_plan_line(struct export *x);
 void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch);
 bool export_is_mapped(void *ctx);
 bool export_has_device(void *ctx);
+bool export_has_shared_device(void *ctx);
 /* As device_list_briefly, at some time during this loop iteration. */
 bool export_look_up_device(const struct export *x, struct mapped_device *d);
 /* Before volume_start: a device of an earlier export waits for the volume. */

@@ -80,6 +80,13 @@ static bool take_state(struct co_shard *sh, uint8_t slot, const struct xbd_msg *
 	       st->rec.n <= XBD_REPLICAS_MAX && !has_other_slot(sh, st, slot);
 }
 
+static void note_last_write(struct co *co, uint64_t age)
+{
+	if (age && age * NS_MS < co->now)
+		co->standby.foreign_write_at =
+			max_u64(co->standby.foreign_write_at, co->now - age * NS_MS);
+}
+
 void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct co_replica *r = &sh->replica[slot];
@@ -106,6 +113,8 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 	r->identity.allocates = m->h.ver2 & XBD_PROMISED_ALLOCATES;
 	r->identity.copies = m->h.ver2 & XBD_PROMISED_COPIES;
 	co_lease_set_grant(sh->co, r, m->h.commit);
+	if (!sh->recovery.served)
+		note_last_write(sh->co, m->h.ver2 >> XBD_PROMISED_AGE_SHIFT);
 	co_link_set_alive(&r->link, true); /* all are compared: co_data_path_changed() is about
 					    * what comes then */
 	co_starts_find_old_copies(sh);

@@ -145,3 +145,8 @@ uint32_t co_last_written(const struct co *co, uint32_t index)
 {
 	return index < co->cfg.nshards ? co->shards[index].recovery.last_written : UINT32_MAX;
 }
+
+uint64_t co_foreign_write_at(const struct co *co)
+{
+	return co->standby.foreign_write_at;
+}

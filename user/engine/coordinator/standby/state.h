@@ -37,7 +37,8 @@ struct co_standby {
 	uint64_t released_at;  /* cfg.released */
 	uint64_t give_up_at;   /* another standby asks for the same epoch; 0 = none does */
 	uint64_t jitter_ns;
-	uint64_t ask_unused_at; /* when the next XBD_WANT_UNUSED is due */
+	uint64_t ask_unused_at;	   /* when the next XBD_WANT_UNUSED is due */
+	uint64_t foreign_write_at; /* Owner: recovery/promise.c */
 	/* Owner: standby/written.c */
 	bool checked;	     /* under this owner, no store that replies had data above cfg.epochs */
 	bool overwritten;    /* one has */

@@ -12,7 +12,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -140,17 +140,17 @@ int file_get(void *ctx, const char *key, char **text, uint64_t *version, char *w
 	return 0;
 }
 
-/* Whatever the umask: the daemons read what root writes. */
+/* Whatever the umask: the daemons read what root writes. Secrets are as private as the key. */
 static void set_access(int fd, bool has_secrets)
 {
-	struct group entry, *daemons = NULL;
+	struct passwd entry, *daemons = NULL;
 	char texts[4096];
 
 	if (has_secrets && !geteuid() &&
-	    !getgrnam_r("xbd", &entry, texts, sizeof(texts), &daemons) && daemons &&
-	    fchown(fd, (uid_t)-1, daemons->gr_gid))
+	    !getpwnam_r("xbd", &entry, texts, sizeof(texts), &daemons) && daemons &&
+	    fchown(fd, daemons->pw_uid, daemons->pw_gid))
 		return;
-	(void)fchmod(fd, has_secrets ? 0640 : 0644);
+	(void)fchmod(fd, has_secrets ? 0600 : 0644);
 }
 
 static int write_record(int dir, const char *name, const char *text, uint64_t version,

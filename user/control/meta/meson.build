@@ -5,7 +5,7 @@ lib_meta = static_library('xbd_meta', 'addresses.c', 'networks.c', 'volume_recor
     'etcd_lock.c', 'etcd_login.c', 'etcd_members.c', 'etcd_message.c', 'etcd_settings.c', 'etcd_txn.c',
     'etcd_watch.c',
     'events.c', 'fields.c', 'file.c', 'file_lock.c', 'file_record.c', 'file_txn.c', 'http.c', 'intent.c',
-    'follow.c', 'holder.c', 'intent_codec.c', 'lock.c', 'meta.c',
+    'follow.c', 'holder.c', 'intent_codec.c', 'last_copy.c', 'lock.c', 'meta.c',
     'move.c', 'origin.c', 'place.c', 'relay.c', 'revision.c', 'schedules.c', 'shard_ids.c', 'snapshot.c', 'settings.c',
     'sites.c', 'txn.c',
     include_directories: inc, dependencies: [meta_deps, dep_curl])

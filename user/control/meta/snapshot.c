@@ -17,9 +17,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "base/time.h"
 #include "sys/config/json_input.h"
-#include "sys/config/paths.h"
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
 #include "control/meta/addresses.h"
@@ -30,8 +28,7 @@
 #include "control/meta/revision.h"
 #include "control/meta/sites.h"
 
-#define MAGIC	  "xbd-records"
-#define ALL_LABEL "@all" /* no volume has this name */
+#define MAGIC "xbd-records"
 
 /* Far more than a cluster has: each volume and node is one value. */
 static const struct json_limit backup_limit = {1u << 30, 100000, "\"" MAGIC "\""};
@@ -310,15 +307,21 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
 	return load_file(out, path, false, why, why_size);
 }
 
-/* The daemons read a copy that root has written, and so may the programs of their group. */
-static void give_to_directory(int fd, const char *path)
+static bool has_secrets(const json_t *file)
+{
+	return json_object_get(json_object_get(file, "records"), META_KEY_CLIENTS);
+}
+
+/* The daemons read a copy that root has written. The programs of their group may, unless it has
+ * secrets. */
+static void give_to_directory(int fd, const char *path, bool is_secret)
 {
 	char dir[PATH_MAX];
 	struct stat st;
 
 	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path + 1), path);
 	if (!stat(dir, &st) && !fchown(fd, geteuid() ? (uid_t)-1 : st.st_uid, st.st_gid))
-		(void)fchmod(fd, 0640);
+		(void)fchmod(fd, is_secret ? 0600 : 0640);
 }
 
 /* A new backup is private. One that replaces another keeps the mode that its owner has chosen. */
@@ -330,7 +333,7 @@ static int replace_file(const char *path, const json_t *file, bool own, const st
 
 	if (!err) {
 		if (own)
-			give_to_directory(f.fd, path);
+			give_to_directory(f.fd, path, has_secrets(file));
 		else if (S_ISREG(old->st_mode) && old->st_uid == geteuid())
 			(void)fchmod(f.fd, old->st_mode & 0666);
 		fprintf(f.out, "%s\n", text);
@@ -367,114 +370,13 @@ int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why,
 	return save_file(snapshot, path, false, why, why_size);
 }
 
-/*
- * Clusters that are used on one host may have volumes of the same name. The copy is named after the
- * present settings, which the next start will read.
- */
-void meta_last_copy_path(const struct xbd_conf *conf, const char *volume, char path[PATH_MAX])
+int meta_copy_save(json_t *records, const char *path, char *why, size_t why_size)
 {
-	struct conf_etcd etcd = conf->etcd;
-	const char *meta = meta_update_location(conf->meta, &etcd);
-	uint32_t cluster =
-		crc32c(crc32c(0, meta, strlen(meta) + 1), etcd.prefix, strlen(etcd.prefix));
-
-	snprintf(path, PATH_MAX, "%s/%s.%08x.records", etcd.copy_dir, volume, cluster);
+	return save_file(&(struct meta){.ops = &snapshot_ops, .ctx = records}, path, true, why,
+			 why_size);
 }
 
-static int save_copy(const struct meta *snapshot, const struct xbd_conf *conf, const char *label,
-		     char *why, size_t why_size)
+int meta_copy_load(struct meta **out, const char *path)
 {
-	char path[PATH_MAX], dir[CONF_PATH_MAX];
-
-	meta_last_copy_path(conf, label, path);
-	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path), path);
-	(void)path_make_dir(dir); /* else the file says what is wrong */
-	return save_file(snapshot, path, true, why, why_size);
-}
-
-static bool has_volume(const struct meta *snapshot, const char *volume)
-{
-	char key[META_KEY_MAX];
-
-	snprintf(key, sizeof(key), "volume/%s", volume);
-	return json_object_get(snapshot->ctx, key);
-}
-
-int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
-			char *why, size_t why_size)
-{
-	if (!has_volume(snapshot, volume) && !json_object_get(snapshot->ctx, "cluster"))
-		return 0;
-	return save_copy(snapshot, conf, volume, why, why_size);
-}
-
-int meta_last_copy_save_all(const struct meta *common, json_t *texts, const char *clients,
-			    const struct xbd_conf *conf, char *why, size_t why_size)
-{
-	json_auto_t *records = json_copy(common->ctx);
-	const struct meta all = {.ops = &snapshot_ops, .ctx = records};
-	char key[META_KEY_MAX];
-	const char *name;
-	json_t *text;
-
-	XBD_ASSERT(meta_is_snapshot(common));
-	if (clients && add_record(records, META_KEY_CLIENTS, clients, 0))
-		return text_why(why, why_size, -ENOMEM, "out of memory");
-	json_object_foreach(texts, name, text)
-	{
-		snprintf(key, sizeof(key), "volume/%s", name);
-		if (json_object_set(records, key, text))
-			return text_why(why, why_size, -ENOMEM, "out of memory");
-	}
-	return save_copy(&all, conf, ALL_LABEL, why, why_size);
-}
-
-static uint64_t read_mtime_ns(const char *path)
-{
-	struct stat st;
-
-	return lstat(path, &st) ? 0
-				: (uint64_t)st.st_mtim.tv_sec * NS_S + (uint64_t)st.st_mtim.tv_nsec;
-}
-
-int meta_last_copy_load_own(struct meta **out, const struct xbd_conf *conf, const char *volume)
-{
-	char path[PATH_MAX];
-
-	if (text_name(volume, "volume", NULL, 0))
-		return -EINVAL;
-	meta_last_copy_path(conf, volume, path);
 	return load_file(out, path, true, NULL, 0);
-}
-
-/* A UUID as the label stands for a volume with its ancestors. */
-int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume)
-{
-	char path[PATH_MAX], of_all[PATH_MAX];
-	struct meta *all;
-
-	meta_last_copy_path(conf, ALL_LABEL, of_all);
-	if (!volume)
-		return load_file(out, of_all, true, NULL, 0);
-	if (text_name(volume, "volume", NULL, 0))
-		return -EINVAL;
-	meta_last_copy_path(conf, volume, path);
-	if (read_mtime_ns(of_all) > read_mtime_ns(path) &&
-	    !load_file(&all, of_all, true, NULL, 0)) {
-		if (has_volume(all, volume) || !xbd_uuid_parse(volume, &(struct xbd_uuid){0})) {
-			*out = all;
-			return 0;
-		}
-		meta_close(all);
-		return -ENOENT;
-	}
-	return load_file(out, path, true, NULL, 0);
-}
-
-void meta_last_copy_remove(const struct xbd_conf *conf, const char *volume)
-{
-	char path[PATH_MAX];
-
-	meta_last_copy_path(conf, volume, path);
-	(void)remove(path);
 }

@@ -7,6 +7,7 @@
 #include "base/guard.h"
 #include "base/json_items.h"
 #include "control/meta/follow.h"
+#include "control/meta/clients.h"
 #include "control/meta/snapshot.h"
 #include "control/query/revision.h"
 
@@ -170,6 +171,23 @@ static void remove_leftovers(struct cluster *cl, json_t *texts, json_t *names)
 	}
 }
 
+/* Version 0.1.5 keeps the secrets of clients in the copies of a clone's bases, too. */
+static void remove_copies_with_secrets(const struct xbd_conf *conf)
+{
+	json_auto_t *labels = list_labels(conf);
+
+	FOR_ITEMS (label, labels) {
+		const char *name = json_string_value(label);
+		AUTO(meta_clients) clients = {0};
+		struct meta *copy = NULL;
+
+		if (is_uuid(name) && !meta_last_copy_load_own(&copy, conf, name) &&
+		    !meta_clients_get(copy, &clients) && clients.version)
+			meta_last_copy_remove(conf, name);
+		meta_close(copy);
+	}
+}
+
 int cache_update(struct cluster *cl, const struct cache_records *r)
 {
 	json_auto_t *dropped = NULL;
@@ -189,5 +207,7 @@ int cache_update(struct cluster *cl, const struct cache_records *r)
 						 sizeof(cl->why));
 	if (!err && forgets)
 		remove_leftovers(cl, r->texts, dropped);
+	if (!err && r->clients)
+		remove_copies_with_secrets(cl->conf);
 	return err;
 }

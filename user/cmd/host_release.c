@@ -33,6 +33,8 @@
 #define CHECK_MS    1000
 #define POLL_MS	    100
 
+enum phase { WAIT_FOR_UNITS, RELEASE, REMOVE };
+
 struct watch {
 	int64_t usable_ms, revive_ms, absent_ms;
 	unsigned long long completed;
@@ -149,22 +151,46 @@ static bool may_be_starting(struct cli *c, const struct mapped_device *d, struct
 	return !exports.n && clock_now_ms() - w->absent_ms < STARTING_MS;
 }
 
-static void watch_device(struct cli *c, const struct mapped_device *d, struct watch *w,
-			 bool is_shutdown)
+static bool has_requests(const struct mapped_device *d)
+{
+	unsigned reads = 1, writes = 1;
+
+	FOR_LINES (line, SYS_BLOCK "/%s/inflight", d->name)
+		(void)sscanf(line, "%u %u", &reads, &writes);
+	return reads || writes;
+}
+
+/* Fails unless an owner or a standby replies. The kernel hides the requests of a detached device.
+ */
+static int query_export(struct cli *c, const struct mapped_device *d, bool *is_usable)
 {
 	struct daemon_status *s;
+	json_t *reply;
+	int err = daemon_call(&c->cluster, "export", d->volume, "status", &reply);
+
+	if (err && d->is_shared) /* its volume may be at the target of a migration */
+		err = daemon_call(&c->cluster, "standby", d->volume, "status", &reply);
+	s = status_decode(reply);
+	*is_usable = s && !status_is_device_detached(s) &&
+		     ((s->serving && s->oldest_request.age_ms < BLOCKED_MS) || !has_requests(d));
+	status_free(s);
+	return err;
+}
+
+/* A guest may run, or migrate, until its platform's units have stopped. */
+static void watch_device(struct cli *c, const struct mapped_device *d, struct watch *w,
+			 enum phase phase, bool is_shutdown)
+{
 	struct mapped_device now;
 	int status = 0, err;
+	bool is_usable;
 
 	if (w->remover > 0 && (waitpid(w->remover, &status, WNOHANG) <= 0 || !status))
 		return;
 	w->remover = 0;
-	err = export_query(&c->cluster, d->volume, &s);
-	if (!w->usable_ms || (!err && s->serving && !status_is_device_detached(s) &&
-			      s->oldest_request.age_ms < BLOCKED_MS))
-		w->usable_ms = clock_now_ms();
-	status_free(s);
-	if (err && is_shutdown && may_be_starting(c, d, w))
+	err = query_export(c, d, &is_usable);
+	if (!w->usable_ms || is_usable || (d->is_shared && phase == WAIT_FOR_UNITS) ||
+	    (err && is_shutdown && may_be_starting(c, d, w)))
 		w->usable_ms = clock_now_ms();
 	if ((!err && clock_now_ms() - w->usable_ms < UNUSABLE_MS) ||
 	    !device_list(d->volume, &now, 1))
@@ -179,8 +205,6 @@ static void watch_device(struct cli *c, const struct mapped_device *d, struct wa
 		w->revive_ms = clock_now_ms() + REVIVE_MS;
 	}
 }
-
-enum phase { WAIT_FOR_UNITS, RELEASE, REMOVE };
 
 static int run_phase(struct cli *c, enum phase phase, bool is_shutdown)
 {
@@ -215,7 +239,7 @@ static int run_phases(struct cli *c, const struct mapped_device *d, struct watch
 			for (unsigned i = 0; ms % CHECK_MS == 0 && i < n; i++) {
 				if (has_completed_requests(&d[i], &w[i]))
 					progress_ms = w[i].usable_ms = clock_now_ms();
-				watch_device(c, &d[i], &w[i], is_shutdown);
+				watch_device(c, &d[i], &w[i], phase, is_shutdown);
 			}
 			clock_sleep_ms(POLL_MS);
 		}

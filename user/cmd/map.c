@@ -279,6 +279,7 @@ static int map_volume(struct cli *c, const struct device_source *s, uint32_t sec
 
 	r.read_only = cmd_opt(&c->line, "read-only");
 	r.is_for_guest = cmd_opt(&c->line, "guest");
+	r.is_unprobed = r.is_for_guest || cmd_opt(&c->line, "no-probe");
 	r.is_shared = r.is_for_guest || cmd_opt(&c->line, "shared");
 	r.sector_size = sector_size;
 	return connect_device(c, s, r) ?: print_device(c);

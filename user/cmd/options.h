@@ -8,6 +8,7 @@
 #include "cmd/options_client.h"
 #include "cmd/options_cluster.h"
 #include "cmd/options_common.h"
+#include "cmd/options_map.h"
 #include "cmd/options_site.h"
 #include "cmd/options_worker.h"
 
@@ -365,27 +366,6 @@ static const struct cmd_opt opts_key_rotate[] = {
 	OPT_LEVEL,
 	FLAG("force", "do not wait for nodes that are unresponsive or lack the new key; they are "
 		      "locked out until they get the key file"),
-	{NULL},
-};
-
-static const struct cmd_opt opts_map[] = {
-	FLAG("read-only", "create a read-only device"),
-	OPTION("sector-size", "512|4096", OPT_SIZE,
-	       "logical sector size of a new device; default: that of the volume"),
-	SETTING("driver", "auto|ublk|nbd", "export.map_driver",
-		"kernel driver for a new device; default: ublk where it is safe, else nbd"),
-	FLAG("shared", "let the volume follow its clients between hosts, as live migration needs"),
-	FLAG("guest", "as --shared, but with ublk; the host does not look at the device's content"),
-	FLAG("take-over", "with the export service: fence a host that has the volume"),
-	FLAG("again", "only reconnect an existing device to a restarted export; do not create one"),
-	FLAG("wait", "wait until this host serves the volume; a standby gets it if its owner does "
-		     "not use it"),
-	{NULL},
-};
-
-static const struct cmd_opt opts_unmap[] = {
-	FLAG("force", "unmap even if the device is in use or the volume is unresponsive; its users "
-		      "get I/O errors, and unflushed data is lost"),
 	{NULL},
 };
 

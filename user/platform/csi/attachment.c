@@ -77,15 +77,22 @@ static void remove_older_role(const struct call *c, const char *id)
 	(void)unlink(path);
 }
 
-/* option: NULL, "--shared" or "--take-over". */
-static int map_volume(struct call *c, const char *id, const char *option, struct block_device *d)
+/* option: NULL, "--shared" or "--take-over". A raw volume may be the disk of a VM. */
+static int map_volume(struct call *c, const char *id, const char *option, bool is_raw,
+		      struct block_device *d)
 {
+	const char *words[7] = {"map", id}, **next = words + 2;
 	struct utsname kernel;
-	bool ublk_grows = !uname(&kernel) && strverscmp(kernel.release, UBLK_GROWS_SINCE) >= 0;
-	int code = run_xbd(c, NULL,
-			   ublk_grows ? WORDS("map", id, option)
-				      : WORDS("map", id, "--driver", "nbd", option));
+	int code;
 
+	if (uname(&kernel) || strverscmp(kernel.release, UBLK_GROWS_SINCE) < 0) {
+		*next++ = "--driver";
+		*next++ = "nbd";
+	}
+	if (is_raw)
+		*next++ = "--no-probe";
+	*next = option;
+	code = run_xbd(c, NULL, words);
 	*d = attachment_find(id);
 	return code ?: d->number ? GRPC_OK : FAIL(c, GRPC_INTERNAL, "volume %s has no device", id);
 }
@@ -94,17 +101,18 @@ static int map_volume(struct call *c, const char *id, const char *option, struct
  * The attachment is checked again once the device exists. A node that is attached later then also
  * opens the volume later, which fences this device for good.
  */
-int attachment_open(struct call *c, const char *id, bool is_shared, struct block_device *d)
+int attachment_open(struct call *c, const char *id, bool is_shared, bool is_raw,
+		    struct block_device *d)
 {
 	int code = control_unit(c, "start", "xbd-volumes.service");
 	bool has_device = attachment_find(id).number;
 
 	if (code)
 		return code;
-	code = map_volume(c, id, is_shared ? "--shared" : NULL, d);
+	code = map_volume(c, id, is_shared ? "--shared" : NULL, is_raw, d);
 	/* Kubernetes has given up on the node that still uses the volume. */
 	if (code == GRPC_FAILED_PRECONDITION && !is_shared && !has_device)
-		code = host_check_attached(c, id) ?: map_volume(c, id, "--take-over", d);
+		code = host_check_attached(c, id) ?: map_volume(c, id, "--take-over", is_raw, d);
 	/* A disconnected NBD device remains for as long as it is mounted or open. */
 	if (code == GRPC_UNAVAILABLE && has_device)
 		return GRPC_FAILED_PRECONDITION;
@@ -176,7 +184,7 @@ int attachment_grow(struct call *c, const char *id, int64_t size, struct block_d
 		if (!attachment_find(id).number)
 			return FAIL(c, GRPC_FAILED_PRECONDITION, "this node has lost volume %s",
 				    id);
-		code = map_volume(c, id, d->is_shared ? "--shared" : NULL, d);
+		code = map_volume(c, id, d->is_shared ? "--shared" : NULL, false, d);
 		if (d->size >= size)
 			break;
 		if (!code && clock_now_ms() > deadline)

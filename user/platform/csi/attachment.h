@@ -25,7 +25,8 @@ int attachment_get_volume(struct call *c, const char *id, json_t **info);
  * FAILED_PRECONDITION: the volume is not attached here, or its device is left from before this node
  * lost it.
  */
-int attachment_open(struct call *c, const char *id, bool is_shared, struct block_device *d);
+int attachment_open(struct call *c, const char *id, bool is_shared, bool is_raw,
+		    struct block_device *d);
 int attachment_close(struct call *c, const char *id);
 /* Removes the device, if there is one, without a flush. Its users get errors. */
 int attachment_abort(struct call *c, const char *id);

@@ -92,12 +92,15 @@ static int stage(struct call *c, const Csi__Stage *r, const json_t *info)
 	struct block_device d = {0};
 	int code = volume_is_fenced_here(info) ? unstage(c, id, r->staging_target_path) : GRPC_OK;
 
-	/* A running export needs its key again if it restarts, so that is not replaced. */
-	if (!code && get_flag(info, "encrypted") && !is_served_here(id, info))
+	/* The export of a device needs its key again if it restarts, so that is not replaced. */
+	if (!code && get_flag(info, "encrypted") &&
+	    !(attachment_find(id).number && is_served_here(id, info)))
 		code = key_store(c, r->secrets, r->n_secrets, id);
 	if (r->volume_capability->block)
 		filesystem_forget(c, id);
-	code = code ?: attachment_open(c, id, capability_is_shared(r->volume_capability), &d);
+	code = code
+		       ?: attachment_open(c, id, capability_is_shared(r->volume_capability),
+					  r->volume_capability->block, &d);
 	code = code ?: grow_device(c, id, info, &d);
 	return code || r->volume_capability->block ? code : stage_file_system(c, r, &d);
 }

@@ -24,6 +24,8 @@ void device_run(const char *const *argv);
 
 /* partitions.c: 0, or 1 and a warning. A table for another sector size yields no partitions. */
 int partitions_scan(const struct mapped_device *d, char *why);
+/* Removes those that the kernel has found, and returns likewise. */
+int partitions_drop(const struct mapped_device *d, char *why);
 /* Updates the volume's partition links, and returns likewise. d and why NULL: removes them. */
 int partitions_link(const char *volume, const struct mapped_device *d, char *why);
 /* The link leads to a partition, and not to a volume with a name such as "x-part1". */

@@ -22,8 +22,9 @@
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
 
-#define LOCK_SECONDS 20
-#define FLUSH_MS     10000
+#define LOCK_SECONDS  20
+#define FLUSH_MS      10000
+#define UNPROBED_MARK DEVICE_DIR "/.unprobed-%s" /* xbd-guest.rules looks for it */
 
 /* One byte of a file for each volume: a device that recovers slowly must not delay the others. */
 static int lock_volume(int fd, const char *volume, char *why)
@@ -98,6 +99,24 @@ static int link_device(const char *volume, const struct mapped_device *d, char *
 	return err;
 }
 
+static bool is_unprobed(const char *volume)
+{
+	char path[128];
+
+	snprintf(path, sizeof(path), UNPROBED_MARK, volume);
+	return !access(path, F_OK);
+}
+
+static int mark_unprobed(const char *volume, bool is_on)
+{
+	char path[128];
+
+	snprintf(path, sizeof(path), UNPROBED_MARK, volume);
+	if (!is_on)
+		return unlink(path) && errno != ENOENT ? -errno : 0;
+	return device_make_dir() ?: mknod(path, S_IFREG | 0644, 0) && errno != EEXIST ? -errno : 0;
+}
+
 void device_unlink(const char *volume)
 {
 	char path[128];
@@ -106,12 +125,15 @@ void device_unlink(const char *volume)
 	if (!partitions_own_link(path))
 		unlink(path);
 	(void)partitions_link(volume, NULL, NULL);
+	(void)mark_unprobed(volume, false);
 	device_remove_dir();
 }
 
 static int resume(const struct device_request *r, const struct device_source *s,
 		  const struct mapped_device *d, char *why)
 {
+	int err;
+
 	if (strcmp(d->backend, s->backend))
 		return DEVICE_FAIL(-ESTALE,
 				   "another host has used volume %s since /dev/%s was connected: "
@@ -138,7 +160,9 @@ static int resume(const struct device_request *r, const struct device_source *s,
 				   "volume %s is already mapped to /dev/%s with a sector size of "
 				   "%u: run \"xbd unmap %s\" first",
 				   s->volume, d->name, d->sector_size, s->volume);
-	return d->is_ublk ? ublk_resume(r, s, d, why) : nbd_resume(s, d, why);
+	err = d->is_ublk ? ublk_resume(r, s, d, why) : nbd_resume(s, d, why);
+	/* The kernel scans an NBD device again after it has grown. */
+	return !err && s->size != d->size && is_unprobed(s->volume) ? partitions_drop(d, why) : err;
 }
 
 bool device_prefers_ublk(const struct xbd_conf *conf)
@@ -169,11 +193,16 @@ static int create(const struct device_request *r, const struct device_source *s,
 	*d = (struct mapped_device){.size = s->size, .is_shared = r->is_shared};
 	d->sector_size = r->sector_size ?: s->sector_size ?: SECTOR_LARGE;
 	snprintf(d->volume, sizeof(d->volume), "%s", s->volume);
+	err = mark_unprobed(s->volume, r->is_unprobed);
+	if (err)
+		return DEVICE_FAIL(err, "cannot write to " DEVICE_DIR ": %s", strerror(-err));
 	err = driver == CONF_MAP_NBD ? -ENODEV : ublk_create(r, s, d, why);
 	if (err == -ENODEV && driver != CONF_MAP_UBLK)
 		err = nbd_create(r, s, d, why);
-	if (!err && !r->is_for_guest)
-		err = partitions_scan(d, why);
+	if (!err)
+		err = r->is_unprobed ? partitions_drop(d, why) : partitions_scan(d, why);
+	if (err < 0)
+		(void)mark_unprobed(s->volume, false);
 	if (!err && d->is_ublk && !is_ublk_safe)
 		return DEVICE_FAIL(1,
 				   "on Linux %s, a ublk device can hang or crash the kernel when "

@@ -44,6 +44,7 @@ struct device_request {
 	bool read_only;	      /* map */
 	bool is_shared;	      /* map */
 	bool is_for_guest;    /* map: it is shared, and uses ublk or fails */
+	bool is_unprobed;     /* map: the host does not look at the content of a new device */
 	bool force;	      /* unmap: also if it is in use, and without a flush */
 };
 

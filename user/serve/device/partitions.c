@@ -45,9 +45,18 @@ static int scan(const struct mapped_device *d)
 	return (int)fit;
 }
 
+static int drop(const struct mapped_device *d)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/dev/%s", d->name);
+	device_run((const char *[]){"partx", "--delete", path, NULL});
+	return 0;
+}
+
 /* Reads block while the volume is unresponsive. The child then finishes on its own, without the
  * command's locks and output. Returns an enum table_fit or a negative errno. */
-static int scan_in_child(const struct mapped_device *d)
+static int run_in_child(const struct mapped_device *d, int (*run)(const struct mapped_device *d))
 {
 	int end[2], status = 0, res;
 	pid_t pid;
@@ -59,7 +68,7 @@ static int scan_in_child(const struct mapped_device *d)
 		for (int fd = 0; fd <= STDERR_FILENO; fd++)
 			dup2(end[1], fd);
 		close_range(STDERR_FILENO + 1, ~0u, 0);
-		_exit(scan(d));
+		_exit(run(d));
 	}
 	res = pid < 0 ? -errno : 0;
 	close(end[1]);
@@ -75,7 +84,7 @@ static int scan_in_child(const struct mapped_device *d)
 int partitions_scan(const struct mapped_device *d, char *why)
 {
 	uint32_t other = table_other_size(d->sector_size);
-	int fit = scan_in_child(d);
+	int fit = run_in_child(d, scan);
 
 	if (fit < 0)
 		return DEVICE_FAIL(1,
@@ -90,6 +99,15 @@ int partitions_scan(const struct mapped_device *d, char *why)
 			   "and \"xbd map %s --sector-size %u\"",
 			   d->volume, fit == TABLE_DOUBTFUL ? "probably " : "", other, d->name,
 			   d->sector_size, d->volume, d->volume, other);
+}
+
+int partitions_drop(const struct mapped_device *d, char *why)
+{
+	int err = d->is_ublk ? 0 : run_in_child(d, drop);
+
+	return err ? DEVICE_FAIL(1, "warning: /dev/%s may keep partitions (%s): see \"xbd status\"",
+				 d->name, strerror(-err))
+		   : 0;
 }
 
 bool partitions_own_link(const char *path)

@@ -12,6 +12,7 @@ if (-e "$ENV{PVE_DIR}/net") { # a lab's host, without systemd
     no warnings 'once';
     $Xbd::Host::FILE_DIR = "$ENV{PVE_DIR}/files";
     $Xbd::Host::UNIT_DIR = "$ENV{PVE_DIR}/units";
+    $Xbd::Config::NODES_DIR = "$ENV{PVE_DIR}/nodes";
 }
 
 sub PVE::Storage::APIVER () { return 0 + $version }

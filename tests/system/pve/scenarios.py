@@ -223,10 +223,61 @@ def long_task():
         expect(one.call("map_volume", disk), device, "the job's device")
         with contextlib.suppress(OSError):
             expect(os.pread(cached.fileno(), 1, 0), b"2", "what the job's device returns")
-    os.utime(f"{directory}/1/files/.claims/tank.{disk}", (0, 0))
-    expect(exchange(one.call("map_volume", disk), b"3"), b"2", "the state after the claim has expired")
+    expect(exchange(one.call("map_volume", disk), b"3"), b"2", "the state on a new device")
+    one.call("deactivate_volume", disk)
+    device = job.call("map_volume", disk)
+    one.call("deactivate_volume", disk)
+    one.call("status")
+    exchange(device, b"4")
+    one.call("status")
+    expect(exchange(device, b"5"), b"4", "the state for a task that opens its device twice")
+    one.call("deactivate_volume", disk)
+    expect(one.list_units(), [], "units after the job has used its device")
+    job.call("map_volume", disk)
     job.end()
+    one.call("status")
+    expect(one.list_units(), [], "units after the job")
     one.call("free_image", disk)
+
+
+def killed_guest():
+    """Its host is cut off when it writes its EFI variables. It is killed, and starts on the other host."""
+    disk = one.call("alloc_image", 100, "raw", None, 4096)
+    device = one.call("qemu_blockdev_options", disk, "10.0", {"hints": {"efi-disk": 1}})["filename"]
+    net = ["nsenter", f"--net={one.directory}/net", "nft"]
+    with subprocess.Popen(["dd", f"of={device}", "bs=512", "status=none"], stdin=subprocess.PIPE, bufsize=0) as guest:
+        wait_until(lambda: os.path.realpath(f"/proc/{guest.pid}/fd/1") == device, "the guest does not open its device")
+        one.run("dd", f"if={device}", "of=/dev/null", "count=8", "status=none")
+        two.io(disk, "write -q -P 1 0 4k")
+        one.run(*net, "table inet cut { chain out { type filter hook output priority 0; meta l4proto udp drop; }; }")
+        guest.stdin.write(b"\2" * 512)
+        wait_until(lambda: "wchar: 512" in one.run("cat", f"/proc/{guest.pid}/io"), "the guest does not write")
+        guest.kill()
+        one.call("deactivate_volume", disk)
+    two.io(disk, "write -q -P 3 0 4k")
+    one.run(*net, "delete table inet cut")
+    one.io(disk, "read -q -P 3 0 4k")
+    one.call("free_image", disk)
+
+
+def cache_modes():
+    """Only a disk that bypasses the host's page cache may get a device."""
+    path = f"{one.directory}/nodes/other/qemu-server/100.conf"
+    os.makedirs(os.path.dirname(path))
+    disk = "tank:vm-100-disk-1"
+    for config, wanted in ((f"scsi0: {disk}", True), (f"virtio3: {disk},cache=none,size=4M", True),
+                           (f"ide0: cache=directsync,file={disk}", True), (f"scsi0: {disk},cache=unsafe", False),
+                           (f"sata0: {disk},cache=writeback", False), (f"scsi0: {disk},cache=writethrough,ssd=1", False),
+                           (f"scsi0: {disk}0\nunused0: {disk}", False), (f"scsi1: {disk}0,cache=unsafe\nscsi0: {disk}", True),
+                           (f"scsi0: {disk}\n\n[before]\nscsi0: {disk},cache=unsafe", True),
+                           (f"scsi0: {disk}\n\n[PENDING]\nscsi0: {disk},cache=unsafe", False),
+                           (f"unused0: {disk}\n\n[PENDING]\nscsi0: {disk}", True), ("", False)):
+        with open(path, "w", encoding="ascii") as file:
+            print("name: guest", config, sep="\n", file=file)
+        said = one.run("perl", f"-I{one.stand_ins}", f"-I{one.plugin}", "-MXbd::Config", "-e",
+                       f"$Xbd::Config::NODES_DIR = '{one.directory}/nodes'; print 1 if Xbd::Config::bypasses_page_cache(100, '{disk}')")
+        expect(bool(said), wanted, f"a device for {config!r}")
+    os.remove(path)
 
 
 def stopped_guests():

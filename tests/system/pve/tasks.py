@@ -13,7 +13,7 @@ PATTERN = 9
 
 
 class Worker:
-    """One task after the other. Whatever a task was given must work until that task itself gives it up."""
+    """One task after the other. Whatever a task was given must work until that task itself has used it or given it up."""
 
     def __init__(self, host, seed, readable, mappable):
         self.host, self.random, self.readable, self.mappable = host, random.Random(seed), readable, mappable
@@ -30,6 +30,7 @@ class Worker:
         if action == "read":
             for path in paths.values():
                 self.read(path)
+            paths.pop((self.mappable, "map_volume"), None)
             return
         if action in ("deactivate_volume", "unmap_volume"):
             paths.pop((disk, "map_volume"), None)

@@ -11,6 +11,16 @@ from qemu_machine import wait_until
 
 DISK = "vm-100-disk-0"
 DEVICE = f"/dev/xbd/tank.{DISK}"
+EFI_DISK = "vm-100-disk-1"
+# Proxmox's cache modes: QEMU's options for the file, and the guest's write cache.
+CACHE_MODES = {
+    "": ({"direct": True}, "on"),
+    "none": ({"direct": True}, "on"),
+    "directsync": ({"direct": True}, "off"),
+    "writethrough": ({}, "off"),
+    "writeback": ({}, "on"),
+    "unsafe": ({"no-flush": True}, "on"),
+}
 other_socket, *ssh = sys.argv[1:]
 
 
@@ -23,24 +33,42 @@ class Server(Host):
         return [*ssh, shlex.join(["env", "PVE_DIR=/run/pve", *words])]
 
 
-def attach(file):
-    return ["-m", "16", "-blockdev", json.dumps({"driver": "raw", "node-name": "disk", "file": file}),
-            "-device", "virtio-blk-pci,drive=disk,werror=report"]
+def attach(file, variables, mode):
+    cache, write_cache = CACHE_MODES[mode]
+    return ["-m", "16", "-blockdev", json.dumps({"driver": "raw", "node-name": "disk", "file": file | {"cache": cache}}),
+            "-device", f"virtio-blk-pci,drive=disk,werror=report,write-cache={write_cache}",
+            "-blockdev", json.dumps(variables | {"node-name": "efi"})]
+
+
+def start_outside(mode=""):
+    file, variables = ({"driver": "nbd", "server": {"type": "unix", "path": other_socket.replace(DISK, disk)}}
+                       for disk in (DISK, EFI_DISK))
+    return Counter(*attach(file, variables, mode), "-incoming", "defer")
+
+
+def use_variables(qemu, command):
+    qemu.call("human-monitor-command", {"command-line": f'qemu-io efi "{command}"'})
 
 
 class ServerGuest(Counter):
-    """Started as by vm_start, and attached as Proxmox VE 9 does it by default."""
+    """Started as by vm_start, and attached as Proxmox VE 9 does it."""
 
-    def __init__(self, *options):
+    def __init__(self, *options, mode=""):
+        drives = f"scsi0: tank:{DISK}{mode and ',cache='}{mode}\nefidisk0: tank:{EFI_DISK}"
+        server.run("sh", "-c", 'echo "$0" >/etc/pve/nodes/host1/qemu-server/100.conf', drives)
+        is_direct = "direct" in CACHE_MODES[mode][0]
         task = Task(server)
-        task.call("activate_volume", DISK, None, {}, {"plugin-may-deactivate-volume": 1})
-        expect(task.call("path", DISK), DEVICE, "the path for a machine version before 10.0")
+        for disk in DISK, EFI_DISK:
+            task.call("activate_volume", disk, None, {}, {"plugin-may-deactivate-volume": 1})
+        expect(task.call("path", DISK) == DEVICE, is_direct, "the path for a machine version before 10.0 is a device")
         file = task.call("qemu_blockdev_options", DISK, "10.0", {"hints": {}})
-        expect(file, {"driver": "host_device", "filename": DEVICE}, "the disk's options")
+        expect(file.get("filename"), DEVICE if is_direct else None, "the disk's device")
+        variables = task.call("qemu_blockdev_options", EFI_DISK, "10.0", {"hints": {"efi-disk": 1}})
+        expect(variables["driver"], "host_device", "the driver of the EFI variables")
         server.call("deactivate_volume", DISK)  # by another task, which has failed
         ours, theirs = socket.socketpair()
         words = ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-qmp", "stdio", "-pidfile", "/run/qemu-server/100.pid",
-                 *attach(file | {"aio": "io_uring", "cache": {"direct": True}}), *options]
+                 *attach(file | {"aio": "io_uring"} if is_direct else file, variables, mode), *options]
         self.process = subprocess.Popen(server.wrap(words), stdin=theirs, stdout=theirs)
         ours.settimeout(300)
         self.monitor = ours.makefile("rw")
@@ -71,8 +99,7 @@ server.run("pkill", "-KILL", "-f", "^xbd --service-worker")
 guest.await_writes()
 print("the guest has outlived its worker", flush=True)
 
-there = Counter(*attach({"driver": "nbd", "server": {"type": "unix", "path": other_socket}}), "-incoming", "defer")
-guest = guest.finish_migration(guest.switch_over(there, "tcp:10.0.0.2:4444"))
+guest = guest.finish_migration(guest.switch_over(start_outside(), "tcp:10.0.0.2:4444"))
 print("it has left", flush=True)
 
 back = ServerGuest("-incoming", "defer")  # nobody has deactivated the source's device
@@ -84,6 +111,26 @@ print("it is back", flush=True)
 server.run("systemctl", "restart", "xbd-volumes")
 guest.await_writes()
 guest.end()
-server.call("deactivate_volume", DISK)
+server.call("status")  # as after an unplug, nobody deactivates the disks
+expect(has_device(), False, "a device has stayed")
+
+for number, mode in enumerate(list(CACHE_MODES)[1:], 1):
+    guest = ServerGuest(mode=mode)
+    guest.await_writes()
+    use_variables(guest, f"write -q -P {number} 0 512")
+    guest = guest.finish_migration(guest.switch_over(start_outside(mode), "tcp:10.0.0.2:4444"))
+    for disk in DISK, EFI_DISK:
+        server.call("deactivate_volume", disk)
+    back = ServerGuest("-incoming", "defer", mode=mode)
+    use_variables(back, "read -q 0 4k")  # QEMU loads them at its start
+    use_variables(guest, f"write -q -P {number + 10} 512 512")
+    guest = guest.finish_migration(guest.switch_over(back, "tcp:10.0.0.1:4444"))
+    use_variables(guest, f"write -q -P {number + 20} 1k 512")  # it shares a page with the others
+    guest.end()
+    for disk in DISK, EFI_DISK:
+        server.call("deactivate_volume", disk)
+    subprocess.run(["qemu-io", "-f", "raw", *(f"-cread -q -P {number + 10 * i} {512 * i} 512" for i in range(3)),
+                    f"nbd+unix:///?socket={other_socket.replace(DISK, EFI_DISK)}"], check=True)
+    print(f"cache={mode}: it has left and come back", flush=True)
 wait_until(lambda: not has_device(), "the device stays")
 server.call("free_image", DISK)

@@ -9,7 +9,7 @@ use JSON qw(decode_json);
 use PVE::Tools;
 use Time::HiRes qw(clock_gettime sleep CLOCK_MONOTONIC);
 
-our @EXPORT_OK = qw(program query systemctl untaint wait_until xbd xbd_unlocked);
+our @EXPORT_OK = qw(list_dir program query read_file systemctl untaint wait_until xbd xbd_unlocked);
 
 # In seconds. Proxmox aborts a change after 60, and polls the status every 10.
 use constant { CHANGE_TIMEOUT => 45, QUERY_TIMEOUT => 8, COPY_TIMEOUT => 3600 };
@@ -20,6 +20,18 @@ our $error_code = '';
 # Proxmox's daemons run in taint mode.
 sub untaint ($text) {
     return ($text =~ /\A(.*)\z/s)[0];
+}
+
+sub list_dir ($path) {
+    opendir(my $dir, $path) or return;
+    return map { untaint($_) } grep { !/\A\./ } readdir($dir);
+}
+
+# '' if it cannot be read.
+sub read_file ($path) {
+    open(my $file, '<', $path) or return '';
+    local $/;
+    return untaint(readline($file) // '');
 }
 
 my sub run ($timeout, @words) {

@@ -4,15 +4,19 @@ package Xbd::Device;
 
 use v5.36;
 
-use List::Util qw(first);
+use Fcntl qw(O_EXCL O_RDONLY);
+use List::Util qw(any first sum);
 use POSIX qw(uname);
 
-use Xbd::Command qw(program query untaint xbd);
+use Xbd::Command qw(list_dir program query read_file systemctl untaint xbd);
 use Xbd::Host;
 
 my %IS_IN_USE = map { $_ => 1 } qw(IN_USE IN_USE_HERE);
 
 our $LVMCONFIG = '/usr/sbin/lvmconfig';
+our $UDEVADM = '/usr/bin/udevadm';
+
+use constant FLUSH_TIMEOUT => 10; # as that of xbd unmap
 
 my sub file_path ($source) {
     return "$Xbd::Host::FILE_DIR/$source/data";
@@ -36,6 +40,60 @@ my sub is_ublk ($device) {
     return $device->{kernel_device} =~ /ublk/;
 }
 
+sub link_path ($source) {
+    return untaint("/dev/xbd/$source");
+}
+
+# These run no program, because pvestatd calls them for each disk.
+my sub name_mapped ($source) {
+    return untaint(readlink(link_path($source)) // '') =~ s{.*/}{}r;
+}
+
+my sub list_names ($source) {
+    my @loops = -d "$Xbd::Host::FILE_DIR/$source" ? grep { /\Aloop/ } list_dir('/sys/class/block') : ();
+    return name_mapped($source) || (), grep { read_file("/sys/class/block/$_/loop/backing_file") eq file_path($source) . "\n" } @loops;
+}
+
+sub is_mapped ($source) {
+    return !!list_names($source);
+}
+
+sub is_for_guest ($source) {
+    return name_mapped($source) =~ /\Aublk/ ? 1 : 0;
+}
+
+sub is_for_container ($source) {
+    return name_mapped($source) =~ /\Anbd/ ? 1 : 0;
+}
+
+# Completed reads and writes; undef if it has no device.
+sub count_requests ($source) {
+    return sum(map { (split(' ', read_file("/sys/class/block/$_/stat")))[0, 4] } list_names($source));
+}
+
+sub list_open_files () {
+    my %is_open;
+    for my $pid (grep { /\A[0-9]+\z/ } list_dir('/proc')) {
+        $is_open{ readlink("/proc/$pid/fd/$_") // '' } = 1 for list_dir("/proc/$pid/fd");
+    }
+    return \%is_open;
+}
+
+# The mount of a container is in its own namespace, but keeps others from an exclusive open.
+sub is_open ($source, $open_files = undef) {
+    my @names = list_names($source) or return 0;
+    $open_files //= list_open_files();
+    return 1 if any { $open_files->{"/dev/$_"} } @names;
+    return is_for_container($source) && !sysopen(my $device, link_path($source), O_RDONLY | O_EXCL) && $!{EBUSY};
+}
+
+# Its probes are no use of the device.
+my sub await_udev ($device) {
+    local ($@, $Xbd::Command::error_code);
+    eval { program($UDEVADM, 'settle', '--timeout=10') } if -x $UDEVADM && -S '/run/udev/control';
+    return $device;
+}
+
 # The host would activate a guest's volume groups. The package adds this filter unless LVM has one already.
 my sub is_hidden_from_lvm () {
     return !-x $LVMCONFIG || grep { m{"r.\^?/dev/xbd/} } program($LVMCONFIG, '--typeconfig', 'full', 'devices');
@@ -52,7 +110,7 @@ sub map_for_guest ($volume) {
 # With NBD, because ublk devices cannot grow on the kernels of Proxmox VE 8 and 9.0.
 sub map_for_container ($source) {
     Xbd::Host::wait_for_cluster(sub { xbd('volume', 'handover', $source) }) if !Xbd::Host::is_snapshot($source);
-    return untaint(xbd('map', $source, '--driver', 'nbd')->{device});
+    return await_udev(untaint(xbd('map', $source, '--driver', 'nbd')->{device}));
 }
 
 # It has a page cache, and both hosts of a migration can open it.
@@ -60,7 +118,7 @@ sub map_for_container ($source) {
 sub map_loop_device ($source) {
     Xbd::Host::start_unit(file_unit($source), sub { -f file_path($source) });
     my ($device) = list_loop_devices($source);
-    return (program('losetup', '--find', '--show', file_path($source)))[0] if !$device;
+    return await_udev((program('losetup', '--find', '--show', file_path($source)))[0]) if !$device;
     # Drops the caches, because another host may have written since.
     program('dd', "if=$_", 'iflag=nocache', 'count=0', 'status=none') for $device, file_path($source);
     return $device;
@@ -72,11 +130,16 @@ sub flush ($volume) {
     return;
 }
 
-# The kernel detaches a loop device that is open only when it is closed.
+# A device that nobody has open, but that cannot flush, has the writes of a guest that was killed. They must not land
+# later, when the guest may have run on another host.
 my sub remove_loop_device ($source) {
     return 1 if !-d "$Xbd::Host::FILE_DIR/$source";
+    return 0 if !Xbd::Command::wait_until(Xbd::Host::DISCONNECT_TIMEOUT(), sub { !is_open($source) });
     program('losetup', '--detach', $_) for list_loop_devices($source);
-    Xbd::Command::wait_until(Xbd::Host::DISCONNECT_TIMEOUT(), sub { !list_loop_devices($source) }) or return 0;
+    if (!Xbd::Command::wait_until(FLUSH_TIMEOUT, sub { !list_loop_devices($source) })) {
+        return 0 if is_open($source);
+        systemctl('kill', file_unit($source), '--signal=KILL');
+    }
     Xbd::Host::stop_unit(file_unit($source));
     return 1;
 }
@@ -87,7 +150,9 @@ sub remove_unused ($source) {
     return $is_gone if !find($source) || eval { xbd('unmap', $source) };
     my ($error, $code) = ($@, $Xbd::Command::error_code);
     return 0 if $IS_IN_USE{$code};
-    die $error if find($source); # xbd removes the device of a guest that has migrated
+    my $device = find($source) or return $is_gone; # xbd removes the device of a guest that has migrated
+    die $error if !is_ublk($device) || is_open($source);
+    xbd('unmap', $source, '--force');
     return $is_gone;
 }
 

@@ -9,7 +9,7 @@ use List::Util qw(any head max);
 use Sys::Hostname qw(hostname);
 use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
 
-use Xbd::Command qw(query systemctl untaint wait_until xbd);
+use Xbd::Command qw(list_dir query systemctl untaint wait_until xbd);
 
 use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, OFFER_TIMEOUT => 10, CLOSE_TIMEOUT => 15 };
 use constant { CLUSTER_TIMEOUT => 120, BOOT_TIMEOUT => 600, SERVICE => 'xbd-volumes.service' };
@@ -106,10 +106,19 @@ sub restart_older_unit ($source) {
     return;
 }
 
+sub list_older_exports () {
+    return map { /\Ainvocation:xbd-export@(.+)\.service\z/ } list_dir($UNIT_DIR);
+}
+
+# $if_unknown is the result if its export does not tell.
+sub has_clients ($source, $if_unknown = 1) {
+    return eval { query('status', $source)->{clients} } // $if_unknown;
+}
+
 # Returns whether none is left. $is_forced: also if it does not tell whether it has clients.
 sub stop_older_unit ($source, $is_forced = 0) {
     return 1 if !runs_older_unit($source);
-    wait_until(DISCONNECT_TIMEOUT, sub { !(eval { query('status', $source)->{clients} } // !$is_forced) }) or return 0;
+    wait_until(DISCONNECT_TIMEOUT, sub { !has_clients($source, !$is_forced) }) or return 0;
     stop_unit(older_unit($source));
     return 1;
 }

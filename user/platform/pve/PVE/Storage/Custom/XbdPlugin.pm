@@ -13,6 +13,7 @@ use PVE::Cluster;
 
 use Xbd::Activation;
 use Xbd::Command qw(query xbd xbd_unlocked);
+use Xbd::Config;
 use Xbd::Device;
 use Xbd::Host;
 use Xbd::Names;
@@ -144,6 +145,11 @@ my sub gains_from_device ($source) {
     return $source =~ /\.vm-[0-9]+-disk-[^@]+\z/;
 }
 
+# A device adds the host's page cache, whose writes a migration would leave behind with the cache mode "unsafe".
+my sub may_have_device ($class, $storeid, $volname) {
+    return Xbd::Config::bypasses_page_cache(($class->parse_volname($volname))[2], "$storeid:$volname");
+}
+
 sub path ($class, $scfg, $volname, $storeid, $snap = undef, @) {
     my ($vtype, undef, $vmid) = $class->parse_volname($volname);
     my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
@@ -156,7 +162,7 @@ sub path ($class, $scfg, $volname, $storeid, $snap = undef, @) {
 sub qemu_blockdev_options ($class, $scfg, $storeid, $volname, $machine = undef, $options = undef, @) {
     my $source = Xbd::Names::source($storeid, $scfg, $volname, $options->{'snapshot-name'});
     Xbd::Host::try_to_offer($source);
-    if (gains_from_device($source)) {
+    if (gains_from_device($source) && ($options->{hints}{'efi-disk'} || may_have_device($class, $storeid, $volname))) {
         my $device = Xbd::Activation::map_for_guest($source);
         $device //= Xbd::Activation::map_loop_device($source) if $options->{hints}{'efi-disk'};
         return { driver => 'host_device', filename => $device } if $device;
@@ -191,7 +197,9 @@ sub list_images ($class, $storeid, $scfg, $vmid = undef, $vollist = undef, $cach
     return \@images;
 }
 
+# pvestatd calls this on each host every 10 seconds.
 sub status ($class, $storeid, $scfg, @) {
+    Xbd::Activation::deactivate_abandoned(Xbd::Names::prefix($storeid, $scfg));
     my %chosen = map { $_ => 1 } split(/,/, $scfg->{'xbd-nodes'} // '');
     my @class = pass_options($scfg, 'class');
     my $df = query('df', @class);
@@ -204,7 +212,6 @@ sub status ($class, $storeid, $scfg, @) {
     $df = query('df', @class, '--nodes', join(',', grep { $exists{$_} } keys %chosen)) if %chosen;
     my $wanted = $scfg->{'xbd-replicas'} // REPLICAS;
     my $free = $df->{usable}[$wanted - 1]{free};
-    Xbd::Activation::deactivate_abandoned(); # pvestatd calls this on each host every 10 seconds
     my $used = int(sum0(map { $_->{used} } @nodes) / min($wanted, scalar @nodes));
     return ($used + $free, $free, $used, 1);
 }
@@ -423,7 +430,7 @@ sub deactivate_storage (@) {
 sub activate_volume ($class, $storeid, $scfg, $volname, $snap = undef, $cache = undef, $hints = undef, @) {
     my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
     Xbd::Activation::activate($source);
-    $is_starting{$$}{$source} = 1 if $hints && gains_from_device($source) && is_vm(($class->parse_volname($volname))[2]);
+    $is_starting{$$}{$source} = may_have_device($class, $storeid, $volname) if $hints && gains_from_device($source);
     return 1;
 }
 

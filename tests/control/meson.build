@@ -67,7 +67,7 @@ test('control plane simulator, mirror', by_length,
 foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
         'older', 'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
-        'service', 'service_names', 'service_writers']
+        'clients', 'service', 'service_names', 'service_remote', 'service_writers']
     test('control plane scenarios, ' + name, by_length,
         args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')],
         suite: ['sim', 'quick'], timeout: 900)

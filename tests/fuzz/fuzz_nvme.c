@@ -26,17 +26,23 @@ static void ignore_queue(struct nvme_subsystem *s, struct nvme_queue *q)
 {
 }
 
+static bool knows_size(const struct nvme_subsystem *s)
+{
+	return true;
+}
+
 static void ignore_path(struct nvme_subsystem *s, const struct blk_path *p)
 {
 }
 
 static void set_up(void)
 {
-	static const struct nvme_subsystem_ops ops = {ignore_queue, ignore_path, ignore_queue};
+	static const struct nvme_subsystem_ops ops = {ignore_queue, ignore_path, ignore_queue,
+						      knows_size};
 
 	XBD_ASSERT(!memory_init(&memory, SIZE, 4096));
 	XBD_ASSERT(!memory_attach(&memory, &blk, (struct blk_config){.mem_bytes = 2 << 20}));
-	nvme_subsystem_init(&subsystem, &ops, &blk, &(struct xbd_uuid){{1}}, "volume");
+	nvme_subsystem_init(&subsystem, &ops, &blk, &(struct xbd_uuid){{1}}, HOST_UUID, "volume");
 }
 
 static void run_queue(struct nvme_queue *q, uint64_t choice)

@@ -38,7 +38,7 @@ static void speak_nvme(const uint8_t *data, size_t size, size_t most)
 	struct iovec iov;
 
 	begin_visit();
-	while (size && step < VISIT_ADMITTED && nvme_queue_recv_iov(&visit.queue, &iov)) {
+	while (size && step < VISIT_REPLACES && nvme_queue_recv_iov(&visit.queue, &iov)) {
 		size_t n = min_u64(min_u64(size, most), iov.iov_len);
 
 		memcpy(iov.iov_base, data, n);

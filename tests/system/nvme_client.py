@@ -14,7 +14,7 @@ UUID_NQN = "nqn.2014-08.org.nvmexpress:uuid:"
 WRITE, READ, WRITE_ZEROES, DATASET_MANAGEMENT = 1, 2, 8, 9
 GET_LOG_PAGE, IDENTIFY, KEEP_ALIVE, FABRICS = 2, 6, 0x18, 0x7f
 CONNECT, AUTH_SEND, AUTH_RECEIVE = 1, 5, 6
-INVALID_HOST, BUSY, INACCESSIBLE = 0x4184, 0x181, 0x302
+INVALID_HOST, NOT_ALLOWED, BUSY, INACCESSIBLE, INTERRUPTED = 0x4184, 0x184, 0x181, 0x302, 0x21
 
 
 class Refused(Exception):
@@ -29,7 +29,16 @@ class Identity:
         secret = re.search("^secret=DHHC-1:00:(.*):", script, re.M)
         self.secret = secret and base64.b64decode(secret[1])[:32]
         volumes = re.search("^volumes='([^']*)'", script, re.M)[1]
-        self.subsystems = {name: UUID_NQN + uuid for name, uuid in map(str.split, volumes.splitlines())}
+        self.uuids, self.subsystems = dict(map(str.split, volumes.splitlines())), {}
+
+    def find_subsystem(self, address, volume, source=None):
+        """It keeps the first name that a portal lists, as a controller of Linux does."""
+        plain = UUID_NQN + self.uuids[volume]
+        if volume not in self.subsystems:
+            for subsystem, _ in discover(address, self, source):
+                if subsystem.startswith(plain):
+                    self.subsystems[volume] = subsystem
+        return self.subsystems.get(volume, plain)
 
 
 class Queue:
@@ -109,7 +118,7 @@ class Controller:
     """A path. A thread keeps it alive until it is abandoned."""
 
     def __init__(self, address, identity, volume, source=None, keep_alive_ms=10000):
-        subsystem = identity.subsystems[volume]
+        subsystem = identity.find_subsystem(address, volume, source)
         self.admin = Queue(address, source=source)
         self.id = self.admin.log_in(identity, subsystem, None, keep_alive_ms)
         namespace = self.identify()
@@ -133,7 +142,15 @@ class Controller:
         self.admin.s.close()
 
     def identify(self):
-        return self.admin.run(IDENTIFY, 1, length=4096)[1]
+        """A standby withholds the page while it may have missed a resize."""
+        end = time.monotonic() + 40
+        while True:
+            try:
+                return self.admin.run(IDENTIFY, 1, length=4096)[1]
+            except Refused as e:
+                if e.args[0] != INTERRUPTED or time.monotonic() > end:
+                    raise
+            time.sleep(0.05)
 
     def size(self):
         return struct.unpack_from("<Q", self.identify())[0] * self.block

@@ -6,21 +6,24 @@
 #include <isa-l/crc.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/json_items.h"
 #include "base/json_text.h"
 #include "cmd/client.h"
 #include "control/query/clients.h"
 #include "control/query/portals.h"
-#include "serve/frontend/nvme/wire.h"
+#include "serve/frontend/nvme/name.h"
 
 #define BASE64_BYTES 64u
+#define LONG_NQN     96u
 
 struct script {
 	FILE *f;
 	struct meta_client client;
 	const json_t *volumes; /* as in clients_describe */
-	const json_t *portals;
+	json_t *portals;
 	char cluster[9];
 };
 
@@ -35,17 +38,27 @@ static const char *encode_key(const uint8_t key[META_SECRET_BYTES], char text[BA
 	return text;
 }
 
-/* The digest in its identity does not depend on the key, so that a new key replaces the old one. */
-static void print_tls_key(const struct script *s, const char *uuid)
+static uint64_t generation_of(const json_t *volume)
 {
-	const char *subsystem = FORMAT(NVME_UUID_NQN "%s", uuid);
-	uint8_t key[META_SECRET_BYTES] = {0}, digest[SHA256_DIGEST_LENGTH];
-	char text[BASE64_BYTES];
+	return (uint64_t)json_integer_value(json_object_get(volume, "generation"));
+}
 
-	(void)meta_client_derive_key(&s->client, subsystem, key);
+/*
+ * The digest in its identity does not depend on the key, so that a new key replaces the old one.
+ * An identity has 255 bytes at most, and the script adds the machine to it.
+ */
+static void print_tls_key(const struct script *s, const json_t *volume)
+{
+	uint8_t key[META_SECRET_BYTES] = {0}, digest[SHA256_DIGEST_LENGTH];
+	char text[BASE64_BYTES], subsystem[NVME_NQN_BYTES];
+	const char *uuid = get_text(volume, "uuid");
+
+	nvme_name_format(uuid, generation_of(volume), "", subsystem);
+	(void)meta_client_derive_key(&s->client, uuid, generation_of(volume), key);
 	SHA256((const uint8_t *)subsystem, strlen(subsystem), digest);
 	EVP_EncodeBlock((uint8_t *)text, digest, sizeof(digest));
-	fprintf(s->f, "NVMe1R01 %s %s %s ", s->client.nqn, subsystem, text);
+	fprintf(s->f, "NVMe1R01 %s %s %.*s ", s->client.nqn, subsystem,
+		strlen(s->client.nqn) > LONG_NQN ? 8 : (int)sizeof(text), text);
 	fprintf(s->f, "NVMeTLSkey-1:01:%s:\n", encode_key(key, text));
 }
 
@@ -81,11 +94,12 @@ static void print_nvme_script(const struct script *s)
 	fputs("'\nvolumes='", s->f);
 	FOR_ITEMS (v, s->volumes)
 		fprintf(s->f, "%s %s\n", get_text(v, "name"), get_text(v, "uuid"));
-	fputs("'\nkeys='", s->f);
+	fprintf(s->f, "'\nnames_machine=%s\nkeys='",
+		portals_know_generations(s->portals) ? "yes" : "");
 	FOR_ITEMS (v, s->volumes)
 		if (s->client.uses_tls)
-			print_tls_key(s, get_text(v, "uuid"));
-	fprintf(s->f, "'\n%sSCRIPT\nexec sh /etc/nvme/xbd/%s.new \"${1:-install}\" </dev/null\n",
+			print_tls_key(s, v);
+	fprintf(s->f, "'\n%sSCRIPT\nexec sh /etc/nvme/xbd/%s.new \"${@:-install}\" </dev/null\n",
 		script_nvme, s->cluster);
 }
 
@@ -94,9 +108,7 @@ static void print_nbd_script(const struct script *s)
 	uint8_t key[META_SECRET_BYTES] = {0};
 	char text[2 * sizeof(key) + 1];
 
-	(void)meta_client_derive_key(&s->client, NULL, key);
-	text_hex_format(key, sizeof(key), text);
-	fprintf(s->f, "cluster=%s\nclient=%s\nkey=%s\nportals='", s->cluster, s->client.name, text);
+	fprintf(s->f, "cluster=%s\nclient=%s\nportals='", s->cluster, s->client.name);
 	FOR_ITEMS (v, s->volumes)
 		FOR_ITEMS (host, json_object_get(v, "portals")) {
 			const json_t *report = json_object_get(s->portals, json_string_value(host));
@@ -107,10 +119,25 @@ static void print_nbd_script(const struct script *s)
 			fprintf(s->f, "%s %lld", get_text(v, "name"), port);
 			print_addresses(s, report);
 		}
-	fputs("'\nvolumes='", s->f);
-	FOR_ITEMS (v, s->volumes)
-		fprintf(s->f, "%s ", get_text(v, "name"));
+	fputs("'\nkeys='", s->f);
+	FOR_ITEMS (v, s->volumes) {
+		(void)meta_client_derive_key(&s->client, NULL, generation_of(v), key);
+		text_hex_format(key, sizeof(key), text);
+		fprintf(s->f, "%s+%s:%s\n", s->client.name, get_text(v, "name"), text);
+	}
 	fprintf(s->f, "'\n%s", script_nbd);
+}
+
+/* The shell has created the file of a redirection with its umask, which is usually 022. */
+static void make_output_private(void)
+{
+	struct stat st;
+
+	if (!fstat(STDOUT_FILENO, &st) && S_ISREG(st.st_mode) && st.st_mode & 077 &&
+	    fchmod(STDOUT_FILENO, st.st_mode & 0700))
+		cli_note("warning: other users can read the output, which has the client's secret: "
+			 "%s",
+			 strerror(errno));
 }
 
 static int print_script(struct cli *c, struct script *s, json_t *client, bool is_nbd)
@@ -127,6 +154,7 @@ static int print_script(struct cli *c, struct script *s, json_t *client, bool is
 		s->client.name);
 	(is_nbd || !*s->client.nqn ? print_nbd_script : print_nvme_script)(s);
 	fclose(s->f);
+	make_output_private();
 	cli_print(c, "%s", text);
 	PACK_INTO(client, "{s:s}", "script", text);
 	free(text);

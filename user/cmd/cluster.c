@@ -7,7 +7,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/json_items.h"
 #include "cmd/unit.h"
+#include "ops/clients/publish.h"
 #include "sys/io/log.h"
 
 #define TOKEN_VALID_S 3600u
@@ -190,6 +192,27 @@ int cmd_cluster_list(struct cli *c)
 			has_quorum, "rotating", is_rotating, "hosts", hosts);
 }
 
+/* Only the operator can bring a new secret to a client. */
+static json_t *expose_clients(struct cli *c, const char *host)
+{
+	AUTO(meta_clients) all = {0};
+	json_t *names = json_array();
+
+	if (clients_expose(&c->cluster, host) || clients_load(&c->cluster, &all))
+		cli_note("warning: %s; host %s knows the secrets of all clients, if there are any: "
+			 "run "
+			 "\"xbd client rekey\" for each",
+			 c->cluster.why, host);
+	FOR_ITEMS (client, json_object_get(all.record, "clients")) {
+		if (!*get_text(client, "exposed_to"))
+			continue;
+		cli_print(c, "it knows the secret of client %s: run \"xbd client rekey %s\"\n",
+			  get_text(client, "name"), get_text(client, "name"));
+		json_array_append(names, json_object_get(client, "name"));
+	}
+	return names;
+}
+
 int cmd_cluster_remove(struct cli *c)
 {
 	const char *name = c->line.arg[0];
@@ -201,7 +224,8 @@ int cmd_cluster_remove(struct cli *c)
 		return err;
 	cli_print(c, "host %s is removed: etcd and the nodes no longer accept its credentials\n",
 		  name);
-	return cli_pack(c, "{s:s, s:b}", "name", name, "removed", true);
+	return cli_pack(c, "{s:s, s:b, s:o}", "name", name, "removed", true, "clients_to_rekey",
+			expose_clients(c, name));
 }
 
 static void log_note(void *ctx, const char *text)

@@ -6,7 +6,7 @@
 
 #define PATIENCE_NS (20 * NS_S) /* a client that waits longer counts as refused */
 
-enum wish { WISH_NONE, WISH_CONNECT, WISH_READ, WISH_WRITE, WISH_LEAVE, WISH_BREAK };
+enum wish { WISH_NONE, WISH_CONNECT, WISH_READ, WISH_WRITE, WISH_IDENTIFY, WISH_LEAVE, WISH_BREAK };
 
 /* A process that does one thing at a time for the script. */
 struct puppet {
@@ -15,6 +15,8 @@ struct puppet {
 	const char *name;
 	unsigned host;
 	struct xbd_uuid volume; /* not zero: it is the remote client */
+	const char *subsystem;	/* ... which keeps this when it reconnects */
+	bool boots;
 	struct link link;
 	enum wish wish;
 	uint64_t offset, value;
@@ -27,11 +29,17 @@ static enum link_result obey(struct puppet *p)
 		return p->link.fd ? link_transfer(&p->link, p->wish == WISH_WRITE, p->offset,
 						  &p->value)
 				  : LINK_BROKEN;
+	if (p->wish == WISH_IDENTIFY) {
+		link_identify(&p->link);
+		return LINK_OK;
+	}
 	link_close(&p->link, p->wish == WISH_LEAVE);
 	if (p->wish != WISH_CONNECT)
 		return LINK_OK;
-	return uuid_zero(&p->volume) ? link_connect_nbd(&p->link, p->name)
-				     : link_connect_nvme(&p->link, p->host, &p->volume);
+	if (uuid_zero(&p->volume))
+		return link_connect_nbd(&p->link, p->name);
+	p->subsystem = p->subsystem ?: link_discover(p->host, &p->volume, p->boots);
+	return p->subsystem ? link_connect_nvme(&p->link, p->host, p->subsystem) : LINK_ABSENT;
 }
 
 static int run_puppet(void *puppet)
@@ -111,6 +119,7 @@ const char *play_remote(struct statement *s)
 	for (unsigned i = 0; metadata_get_volume(i, &r); i++)
 		if (!strcmp(r.name, p->name))
 			p->volume = r.uuid;
+	p->boots = !strcmp(s->rest, "booted");
 	return tell_puppet(p, WISH_CONNECT, s);
 }
 
@@ -155,8 +164,10 @@ const char *play_leave(struct statement *s)
 
 const char *play_size(struct statement *s)
 {
-	const struct puppet *p = take_puppet(s);
+	struct puppet *p = take_puppet(s);
 
+	if (p->link.admin_fd && strcmp(tell_puppet(p, WISH_IDENTIFY, s), SCRIPT_OK))
+		script_fail("the client still waits");
 	if (p->link.size != take_number(s) << 20)
 		script_fail("it has %lu bytes", p->link.size);
 	return SCRIPT_OK;

@@ -231,7 +231,8 @@ STUB(int, rmdir, fail_with(ENOTEMPTY), const char *path)
 STUB(int, ftruncate64, 0, int fd, off64_t len)
 STUB(int, access, file_find(path) ? 0 : fail_with(ENOENT), const char *path, int mode)
 STUB(int, stat64, describe(file_find(path), st), const char *path, struct stat64 *st)
-STUB(int, fstat64, describe(descriptor_find(fd)->file, st), int fd, struct stat64 *st)
+STUB(int, fstat64, describe(descriptor_find(fd) ? descriptor_find(fd)->file : NULL, st), int fd,
+     struct stat64 *st)
 STUB(int, lstat64, describe(file_find(path), st), const char *path, struct stat64 *st)
 STUB(int, fstatat64, describe(file_find(resolve(dir, path)), st), int dir, const char *path,
      struct stat64 *st, int flags)

@@ -86,10 +86,14 @@ static bool connect_guest(struct guest *g)
 	g->is_excused = false;
 	g->served_at = 0;
 	size_mib = g->volume && !find_snapshot_name(g) && !g->is_remote ? g->volume->size_mib : 0;
-	if (g->is_remote && !g->volume)
+	if (g->is_remote && g->volume && !g->subsystem) {
+		g->subsystem = link_discover(g->host, &g->volume->uuid, chance(50));
+		g->named_at = world.now;
+	}
+	if (g->is_remote && (!g->volume || !g->subsystem))
 		result = LINK_ABSENT;
 	else if (g->is_remote)
-		result = link_connect_nvme(&g->link, g->host, &g->volume->uuid);
+		result = link_connect_nvme(&g->link, g->host, g->subsystem);
 	else
 		result = link_connect_nbd(&g->link, g->name);
 	g->connection.end = world.now;
@@ -133,6 +137,29 @@ static bool may_be_fenced(const struct guest *g)
 	return operator_may_have(DO_rollback, g->volume, g->began_at);
 }
 
+static const char *find_machine(const struct guest *g)
+{
+	return strstr(g->subsystem, ":m") ?: "";
+}
+
+/* A host that is cut off from the metadata does not learn of a new machine. */
+static void check_remote_writer(const struct guest *g, const struct model_write *w)
+{
+	uint64_t revoked_at = operator_last_revocation(g->volume);
+
+	if (operator_revoked_at(g->volume) < w->span.begin ||
+	    (g->named_at < revoked_at && revoked_at < w->span.begin))
+		violation("revoked-writer", "the remote client writes to %s", g->name);
+	for (const struct attempt *a = attempts; a && g->wrote_at; a = a->next)
+		if (a->guest->is_remote && a->guest->volume == g->volume &&
+		    strcmp(find_machine(a->guest), find_machine(g)) &&
+		    a->write->span.begin > g->wrote_at && a->write->span.end < w->span.begin &&
+		    sim.disturbed_until < a->guest->began_at)
+			violation("old-writer",
+				  "process %d writes to %s after its successor %d has",
+				  g->process->pid, g->name, a->guest->process->pid);
+}
+
 /* A multipath client has no record: it retries on another path, and is the same writer there. */
 static void check_not_old(const struct guest *g, const struct model_write *w)
 {
@@ -141,8 +168,8 @@ static void check_not_old(const struct guest *g, const struct model_write *w)
 		    a->write->span.end < w->span.begin)
 			violation("old-writer", "process %d writes to %s after process %d has",
 				  g->process->pid, g->name, a->guest->process->pid);
-	if (g->is_remote && operator_revoked_at(g->volume) < w->span.begin)
-		violation("revoked-writer", "the remote client writes to %s", g->name);
+	if (g->is_remote)
+		check_remote_writer(g, w);
 }
 
 static bool may_lose_snapshot(const struct guest *g)

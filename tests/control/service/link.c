@@ -6,11 +6,12 @@
 #include "base/sector.h"
 #include "control/text.h"
 #include "serve/frontend/nbd/wire.h"
-#include "serve/frontend/nvme/wire.h"
+#include "serve/frontend/nvme/name.h"
 #include "service.h"
 
 #define WORDS	      (XBD_BLOCK_SIZE / sizeof(uint64_t))
 #define REPLY_MAX     1024u
+#define LOG_BYTES     (16u << 10)
 #define KEEP_ALIVE_MS 300000u /* a seed ends before that */
 
 static bool send_all(int fd, const void *bytes, size_t len)
@@ -113,7 +114,7 @@ static enum link_result call_nvme(int fd, struct nvme_sqe sqe, const void *out, 
 }
 
 /* *controller: 0 for the admin queue, which then gets its number. */
-static enum link_result open_queue(int *fd, unsigned host, const struct xbd_uuid *volume,
+static enum link_result open_queue(int *fd, unsigned host, const char *subsystem,
 				   uint64_t *controller)
 {
 	struct nvme_ic ic = {{.type = NVME_PDU_ICREQ, .header_len = sizeof(ic), .len = sizeof(ic)}};
@@ -125,31 +126,73 @@ static enum link_result open_queue(int *fd, unsigned host, const struct xbd_uuid
 				     .dw12 = KEEP_ALIVE_MS};
 	uint8_t data[1024] = {0};
 
-	*fd = descriptor_connect_tcp(host, NVME_PORT);
+	*fd = descriptor_connect_tcp(
+		host, strcmp(subsystem, NVME_DISCOVERY_NQN) ? NVME_PORT : NVME_DISCOVERY_PORT);
 	if (*fd < 0) {
 		*fd = 0;
 		return LINK_ABSENT;
 	}
 	nvme_put(data + 16, 2, *controller ?: UINT16_MAX);
-	nvme_put_text(data + 256, 256, format(NVME_UUID_NQN "%s", UUID_TEXT(volume)), 0);
+	nvme_put_text(data + 256, 256, subsystem, 0);
 	nvme_put_text(data + 512, 256, REMOTE_NQN, 0);
 	if (!send_all(*fd, &ic, sizeof(ic)) || !receive_all(*fd, &ic, sizeof(ic)))
 		return LINK_BROKEN;
 	return call_nvme(*fd, sqe, data, NULL, controller);
 }
 
-enum link_result link_connect_nvme(struct link *l, unsigned host, const struct xbd_uuid *volume)
+const char *link_discover(unsigned host, const struct xbd_uuid *volume, bool boots)
+{
+	const struct nvme_sqe sqe = {.opcode = NVME_GET_LOG_PAGE,
+				     .sgl_len = LOG_BYTES,
+				     .dw10 = NVME_LOG_DISCOVERY | (LOG_BYTES / 4 - 1) << 16};
+	char *log = calloc(1, LOG_BYTES);
+	const char *found = NULL;
+	struct nvme_name name;
+	int fd;
+
+	if (!open_queue(&fd, host, NVME_DISCOVERY_NQN, &(uint64_t){0}))
+		(void)call_nvme(fd, sqe, NULL, log, &(uint64_t){0});
+	if (fd)
+		close(fd);
+	for (char *nqn = log + 1024 + 256; !found && nqn < log + LOG_BYTES; nqn += 1024) {
+		if (!nvme_name_parse(nqn, &name) || strcmp(name.uuid, UUID_TEXT(volume)))
+			continue;
+		if (boots)
+			nvme_name_format(name.uuid, name.generation,
+					 format("%lu-%x", strtoul(name.machine, NULL, 10) + 1,
+						random_below(1u << 30)),
+					 nqn);
+		found = format("%s", nqn);
+	}
+	free(log);
+	return found;
+}
+
+enum link_result link_connect_nvme(struct link *l, unsigned host, const char *subsystem)
 {
 	uint64_t controller = 0;
 	enum link_result result;
+	struct nvme_name name;
+	struct xbd_uuid volume;
 
-	*l = (struct link){.size = 1u << 20, .sector_size = sector_size_of(volume), .refusal = ""};
-	result = open_queue(&l->admin_fd, host, volume, &controller);
+	XBD_ASSERT(nvme_name_parse(subsystem, &name) && !xbd_uuid_parse(name.uuid, &volume));
+	*l = (struct link){.size = 1u << 20, .sector_size = sector_size_of(&volume), .refusal = ""};
+	result = open_queue(&l->admin_fd, host, subsystem, &controller);
 	controller &= UINT16_MAX;
-	result = result ?: open_queue(&l->fd, host, volume, &controller);
+	result = result ?: open_queue(&l->fd, host, subsystem, &controller);
 	if (result)
 		link_close(l, false);
 	return result == LINK_FAILED ? LINK_REFUSED : result;
+}
+
+void link_identify(struct link *l)
+{
+	const struct nvme_sqe sqe = {
+		.opcode = NVME_IDENTIFY, .nsid = 1, .sgl_len = NVME_PAGE_BYTES};
+	uint8_t page[NVME_PAGE_BYTES] = {0};
+
+	(void)call_nvme(l->admin_fd, sqe, NULL, page, &(uint64_t){0});
+	l->size = nvme_get(page, 8) * l->sector_size;
 }
 
 static enum link_result transfer_nvme(struct link *l, bool writes, uint64_t offset, uint64_t *data)

@@ -9,7 +9,7 @@
 static const char *const volume_names[] = {"a", "b", "c"}, *const snapshot_names[] = {"s", "t"};
 
 static PER_SEED struct command *last_command;
-static PER_SEED uint64_t revoked_at[VOLUMES_MAX], keys_at[MACHINES];
+static PER_SEED uint64_t revoked_at[VOLUMES_MAX], last_revoked_at[VOLUMES_MAX], keys_at[MACHINES];
 
 struct model_volume *operator_find_volume(const char *name)
 {
@@ -34,6 +34,11 @@ bool operator_may_have(enum feature action, const struct model_volume *v, uint64
 uint64_t operator_revoked_at(const struct model_volume *v)
 {
 	return revoked_at[v - sim.volumes];
+}
+
+uint64_t operator_last_revocation(const struct model_volume *v)
+{
+	return last_revoked_at[v - sim.volumes];
 }
 
 static struct command *start(enum feature action, struct model_volume *v, unsigned licence,
@@ -106,7 +111,7 @@ static void confirm_unsnapshot(struct command *c)
 
 static void confirm_revocation(struct command *c)
 {
-	revoked_at[c->volume - sim.volumes] = world.now;
+	revoked_at[c->volume - sim.volumes] = last_revoked_at[c->volume - sim.volumes] = world.now;
 	count_event("revocations");
 }
 

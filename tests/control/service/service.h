@@ -33,7 +33,11 @@ struct link {
 
 /* name: VOLUME or VOLUME@NAME, at the caller's host. */
 enum link_result link_connect_nbd(struct link *l, const char *name);
-enum link_result link_connect_nvme(struct link *l, unsigned host, const struct xbd_uuid *volume);
+/* The subsystem that a host lists; NULL = none. boots: with the name of the next machine. */
+const char *link_discover(unsigned host, const struct xbd_uuid *volume, bool boots);
+enum link_result link_connect_nvme(struct link *l, unsigned host, const char *subsystem);
+/* Sets l->size by Identify Namespace; 0 = it has failed. */
+void link_identify(struct link *l);
 /* One block, all of whose words are *value. */
 enum link_result link_transfer(struct link *l, bool writes, uint64_t offset, uint64_t *value);
 /* is_orderly: it tells the server, as a client does that has finished. */
@@ -46,6 +50,8 @@ struct guest {
 	struct process *process;
 	unsigned host; /* whose service it uses */
 	const char *name;
+	const char *subsystem; /* of a remote client, which keeps it when it reconnects */
+	uint64_t named_at;     /* when it got that */
 	struct link link;
 	struct model_volume *volume; /* that had the name when it connected */
 	struct span connection;	     /* of the last handshake */
@@ -77,6 +83,8 @@ struct model_volume *operator_find_volume(const char *name);
 bool operator_may_have(enum feature action, const struct model_volume *v, uint64_t since);
 /* When the remote client's last grant was confirmed as revoked; NEVER = it may have one. */
 uint64_t operator_revoked_at(const struct model_volume *v);
+/* The same, even if it has got another grant since; 0 = never. */
+uint64_t operator_last_revocation(const struct model_volume *v);
 void service_run_seed(void);
 
 #endif

@@ -5,9 +5,7 @@ dir=${1:-/etc/xbd-client/$cluster}
 mkdir -p "$dir"
 dir=$(cd "$dir" && pwd)
 umask 077
-for volume in $volumes; do
-	echo "$client+$volume:$key"
-done >"$dir/keys.psk"
+printf %s "$keys" >"$dir/keys.psk"
 echo "The user of QEMU or of the tool must be able to read $dir/keys.psk. Use one URI of a volume:"
 printf %s "$portals" | while read -r volume port address _; do
 	case $address in *:*) address=[$address] ;; esac

@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=sh disable=SC2154 # the variables precede this text
-# Usage: sh SCRIPT [install|connect|remove]. A timer runs "connect", which adds missing paths.
+# Usage: sh SCRIPT [install|connect|stop|remove [UUID]]. A timer runs "connect", which adds missing
+# paths, and the shutdown runs "stop".
 set -eu
 base=/etc/nvme/xbd/$cluster
 unit=xbd-nvme-$cluster
 units=/etc/systemd/system
+state=/run/$unit
 prefix=nqn.2014-08.org.nvmexpress:uuid:
 # Linux 6.1 takes two keep-alive timeouts to give up a silent path.
 keep_alive=$(uname -r | awk -F . '{ print ($1 * 100 + $2 < 612 ? 2 : 3) }')
-options=,keep_alive_tmo=$keep_alive,reconnect_delay=2,ctrl_loss_tmo=-1,hdr_digest,data_digest
+options=,keep_alive_tmo=$keep_alive,reconnect_delay=2,ctrl_loss_tmo=-1,hdr_digest
+# TLS checks the data itself, and unlike a digest it tolerates a buffer that changes in flight.
+if [ -n "$keys" ]; then options=$options,tls; else options=$options,data_digest; fi
 
 fail() {
 	echo "xbd: $*" >&2
@@ -30,12 +34,17 @@ check_machine() {
 	[ -z "$keys" ] || command -v tlshd >/dev/null || fail "tlshd is missing: install the package ktls-utils"
 }
 
-# Prints the directories in sysfs of the controllers of subsystem $1.
+# Prints the directories in sysfs of the controllers of the volume with UUID $1.
 list_controllers() {
-	grep -lsx "$1" /sys/class/nvme/nvme*/subsysnqn | sed 's|/subsysnqn$||'
+	grep -ls "^$prefix$1" /sys/class/nvme/nvme*/subsysnqn | sed 's|/subsysnqn$||'
 }
 
 address_of() { sed 's/^traddr=\([^,]*\).*/\1/' "$1/address"; }
+
+# These take a subsystem: PREFIX UUID [:gGENERATION] [:mNUMBER-BOOT]. See proto/clients.md.
+generation_of() { echo "$1" | sed 's/.*:g\([0-9]*\).*/\1/; t; s/.*/0/'; }
+machine_of() { echo "$1" | sed -n 's/.*:m/:m/p'; }
+number_of() { echo "$1" | sed 's/.*:m\([0-9]*\).*/\1/; t; s/.*/0/'; }
 
 # The kernel may have removed it already.
 delete_controller() { (echo 1 >"$1/delete_controller") 2>/dev/null || :; }
@@ -60,16 +69,74 @@ read_discovery_log() {
 	delete_controller "/sys/class/nvme/$name"
 }
 
-# Prints "SUBSYSTEM ADDRESS" for each path. Each request fills the kernel's log, so only the
-# installation asks all hosts: they may not know of each other yet.
-discover() {
-	{ printf %s "$portals"; cat "$base.known" 2>/dev/null; } | shuf | while read -r addresses; do
+# list_portals direct|routed: prints "SOURCE-ADDRESS HOST-NUMBER ADDRESS".
+list_portals() {
+	{ printf %s "$portals"; cat "$base.known" 2>/dev/null; } | shuf | cat -n | while read -r host addresses; do
 		for address in $addresses; do
-			read_discovery_log "$address" || continue
-			[ "$action" = install ] || exit 0
-			break
+			route=$(ip route get "$address" 2>/dev/null | head -n 1)
+			case $route in *' via '* | local* | '') reach=routed ;; *) reach=direct ;; esac
+			source=${route#* src }
+			[ $reach != "$1" ] || echo "from-${source%% *} $host $address"
 		done
-	done | awk '$1 == "subnqn:" { nqn = $2 } $1 == "traddr:" && !seen[nqn, $2]++ { print nqn, $2 }'
+	done
+}
+
+# A portal lists the paths in its own network, so one is asked in each. Each request fills the
+# kernel's log, so only the installation asks all hosts: they may not know of each other yet.
+ask_portals() {
+	list_portals "$1" | while read -r source host address; do
+		[ "$action" = install ] || host=any
+		case "${asked-} " in *" $source/$host "*) continue ;; esac
+		! read_discovery_log "$address" || asked="${asked-} $source/$host"
+	done | awk '$1 == "subnqn:" { nqn = $2 } $1 == "traddr:" { print nqn, $2 }'
+}
+
+# Prints "UUID SUBSYSTEM ADDRESS" for each path. Routers are used only for lack of a second path.
+discover() {
+	direct=$(ask_portals direct)
+	{
+		echo "$direct"
+		[ "$(echo "$direct" | cut -d ' ' -f 2 | sort -u | wc -l)" -gt 1 ] || ask_portals routed
+	} | awk -v at=$((${#prefix} + 1)) 'NF && !seen[$0]++ { print substr($1, at, 36), $0 }'
+}
+
+# A clone of this machine has its NQN and its secret. So each boot takes the next number, and the
+# portals admit only the highest. Sets machine, which stays once it has got a path.
+choose_machine() {
+	own=$(cat "$state.machine" 2>/dev/null) || own=none
+	if [ "$own" != none ] && [ "$action" != install ]; then
+		machine=$own
+		return
+	fi
+	for controller in $(for uuid in $uuids; do list_controllers "$uuid"; done); do
+		own=$(machine_of "$(cat "$controller/subsysnqn")")
+	done
+	machine=$(machine_of "$(echo "$paths" | cut -d ' ' -f 2)" | sort -k 1.3n | tail -n 1)
+	boot=$(cut -c 1-8 /proc/sys/kernel/random/boot_id)
+	if [ "$own" = "$machine" ] || [ "$(number_of "$own")" -gt "$(number_of "$machine")" ]; then
+		machine=$own
+		echo "$machine" >"$state.machine"
+	elif [ -n "$names_machine" ] && [ "${machine##*-}" != "$boot" ]; then
+		machine=:m$(($(number_of "$machine") + 1))-$boot
+	fi
+}
+
+import_keys() {
+	[ -n "$keys" ] && [ "$(cat "$state.keys" 2>/dev/null)" != "for$machine" ] || return 0
+	printf %s "$keys" | awk -v machine="$machine" '{ $3 = $3 machine; print }' |
+		nvme tls-key --import --keyfile=/dev/stdin >/dev/null
+	echo "for$machine" >"$state.keys"
+}
+
+# The writes that wait in the controllers of an earlier grant or machine must fail, and the kernel
+# would not create the disk a second time. Fails if the portal's answer is the older one.
+remove_predecessors() {
+	for controller in $(list_controllers "$1"); do
+		[ "$(generation_of "$(cat "$controller/subsysnqn")")" -le "$(generation_of "$2")" ] || return
+	done
+	for controller in $(list_controllers "$1"); do
+		grep -qsxF "$2" "$controller/subsysnqn" || delete_controller "$controller"
+	done
 }
 
 has_path() {
@@ -79,37 +146,135 @@ has_path() {
 	return 1
 }
 
+add_paths() {
+	for address in $(echo "$paths" | awk -v uuid="$1" '$1 == uuid { print $3 }'); do
+		case "${dead-} " in *" $address "*) continue ;; esac
+		has_path "$1" "$address" && continue
+		if add_controller "$2" "$address" 4420 "$options" >/dev/null; then
+			echo "$machine" >"$state.machine"
+		elif [ $? = 124 ]; then
+			dead="${dead-} $address"
+		fi
+	done
+}
+
 # A host that is no standby any more is tried forever. The last path of a disk always stays.
 prune_paths() {
 	controllers=$(list_controllers "$1")
 	for controller in $controllers; do
-		cat "$controller/state"
+		! ls -d "$controller"/nvme*n1 >/dev/null 2>&1 || cat "$controller/state"
 	done | grep -qx live || return 0
 	for controller in $controllers; do
-		grep -qx live "$controller/state" || echo "$paths" | grep -qxF "$1 $(address_of "$controller")" ||
+		grep -qx live "$controller/state" || echo "$paths" | grep -qx "$1 .* $(address_of "$controller")" ||
 			delete_controller "$controller"
+	done
+}
+
+# The kernel uses only the paths that had the disk's size at their last scan.
+rescan_paths() {
+	sizes=$(for controller in $(list_controllers "$1"); do cat "$controller"/nvme*n1/size 2>/dev/null || :; done | sort -u | xargs)
+	before=$(cat "$state.$1" 2>/dev/null) || before=$sizes
+	echo "$sizes" >"$state.$1"
+	[ -z "$sizes" ] || [ "$sizes" != "${before%% *}" ] || [ "$sizes" != "$before" ] || return 0
+	for controller in $(list_controllers "$1"); do
+		grep -qsx inaccessible "$controller"/nvme*n1/ana_state ||
+			(echo 1 >"$controller/rescan_controller") 2>/dev/null || :
 	done
 }
 
 connect() {
 	modprobe nvme-tcp
-	if [ -n "$keys" ] && [ ! -e "/run/$unit.keys" ]; then
-		printf %s "$keys" | nvme tls-key --import --keyfile=/dev/stdin >/dev/null
-		touch "/run/$unit.keys"
-	fi
 	paths=$(discover)
 	[ -n "$paths" ] || return 0
-	echo "$paths" | while read -r subsystem address; do
-		case " ${dead-} " in *" $address "*) continue ;; esac
-		has_path "$subsystem" "$address" ||
-			add_controller "$subsystem" "$address" 4420 "$options${keys:+,tls}" >/dev/null ||
-			[ $? != 124 ] || dead="${dead-} $address"
+	uuids=$(echo "$paths" | cut -d ' ' -f 1 | sort -u)
+	[ -e "$state.machine" ] && is_first='' || is_first=yes
+	choose_machine
+	import_keys
+	for uuid in $uuids; do
+		subsystem=$(echo "$paths" | awk -v uuid="$uuid" '$1 == uuid { print $2 }' | sed 's/:m.*//' | sort -V | tail -n 1)$machine
+		remove_predecessors "$uuid" "$subsystem" || continue
+		add_paths "$uuid" "$subsystem"
+		prune_paths "$uuid"
+		rescan_paths "$uuid"
 	done
-	for subsystem in $(echo "$paths" | cut -d ' ' -f 1 | sort -u); do
-		prune_paths "$subsystem"
-	done
-	known=$(echo "$paths" | cut -d ' ' -f 2 | sort -u)
+	known=$(echo "$paths" | cut -d ' ' -f 3 | sort -u)
 	[ "$known" = "$(cat "$base.known" 2>/dev/null)" ] || echo "$known" >"$base.known"
+	# The boot may have given up its mounts, if the servers were late.
+	if [ "$action$is_first" = connectyes ] && [ -e "$state.machine" ] && has_systemd; then
+		systemctl --no-block start remote-fs.target || :
+	fi
+}
+
+# Prints the directories in sysfs with this pattern whose device, or they themselves, are xbd's.
+list_xbd() { grep -ls '^xbd ' "$@" | sed 's|\(/device\)\?/model$||'; }
+
+# No order can name all users of a disk. A mount that hangs is no reason to wait.
+await_other_units() {
+	idle=0
+	while [ $idle -lt 3 ]; do
+		idle=$((idle + 1))
+		systemctl list-jobs --no-legend --full --plain | awk '$3 == "stop" && $4 == "running" &&
+			$2 !~ /^xbd-(nvme-.*-stop|shutdown)\.service$|\.(device|mount|swap)$/ { exit 1 }' || idle=0
+		sleep 0.2
+	done
+}
+
+# Prints the processes that still use the file system at $1.
+list_users() {
+	timeout 10 find -L /proc/[0-9]*/cwd /proc/[0-9]*/exe /proc/[0-9]*/fd/* -maxdepth 0 -printf '%D %p\n' 2>/dev/null |
+		sed -n "s|^$(stat -c %d "$1") /proc/\([0-9]*\)/.*|\1|p" | sort -u
+}
+
+unmount() {
+	target=$(findmnt -nf -o TARGET -S "$1") || return 0
+	for signal in TERM $(seq 30 | sed 's/.*/0/') KILL 0; do
+		! umount -AR "$1" 2>/dev/null || return 0
+		users=$(list_users "$target")
+		[ -n "$users" ] || break
+		echo "$users" | xargs kill -s "$signal" 2>/dev/null || :
+		sleep 1
+	done
+	umount -AR "$1" || mount -o remount,ro "$target" || sync -f "$target"
+}
+
+# From the top of its stack.
+release_disk() {
+	lsblk -nrpo NAME,TYPE "$1" | tac | while read -r device type; do
+		swapoff "$device" 2>/dev/null || :
+		unmount "$device" || :
+		sync "$device" || :
+		case $type in
+		lvm | crypt | dm) dmsetup remove "$device" || : ;;
+		raid*) mdadm --stop "$device" || : ;;
+		esac
+	done
+}
+
+count_requests() { cat /sys/block/nvme*c*n1/stat 2>/dev/null | awk '{ n += $1 + $5 } END { print n }'; }
+
+# A disk that is still connected when the network stops would block the shutdown forever. This takes
+# the disks of all xbd clusters, because their portals may be unreachable.
+stop() {
+	[ "$(systemctl is-system-running)" = stopping ] || return 0
+	await_other_units
+	rm -f "$state.released"
+	{
+		for disk in $(list_xbd /sys/block/nvme*/device/model | grep -v 'c[0-9]*n1$'); do
+			release_disk "/dev/${disk##*/}" &
+		done
+		wait
+		touch "$state.released"
+	} &
+	stalled=0
+	until [ -e "$state.released" ] || [ $stalled = 300 ]; do
+		requests=$(count_requests)
+		sleep 0.2
+		[ "$requests" = "$(count_requests)" ] && stalled=$((stalled + 1)) || stalled=0
+	done
+	[ $stalled != 300 ] || echo "xbd: a disk has not responded for a minute; its unwritten data is lost" >&2
+	for controller in $(list_xbd /sys/class/nvme/nvme*/model); do
+		delete_controller "$controller"
+	done
 }
 
 write_units() {
@@ -136,14 +301,30 @@ write_units() {
 		[Install]
 		WantedBy=timers.target
 	END
-	chmod 644 "$units/$unit.service" "$units/$unit.timer"
-	systemctl daemon-reload
-	systemctl --quiet enable --now "$unit.timer"
+	cat >"$units/$unit-stop.service" <<-END
+		[Unit]
+		Description=Disconnect the volumes of xbd cluster $cluster at shutdown
+		Wants=remote-fs-pre.target
+		After=network.target network-online.target tlshd.service
+		Before=remote-fs-pre.target remote-fs.target
+
+		[Service]
+		Type=oneshot
+		RemainAfterExit=yes
+		ExecStop=/bin/sh $base.sh stop
+		TimeoutStopSec=30min
+
+		[Install]
+		WantedBy=multi-user.target
+	END
+	chmod 644 "$units/$unit.service" "$units/$unit.timer" "$units/$unit-stop.service"
+	systemctl --quiet enable "$unit.timer" "$unit-stop.service"
+	systemctl --no-block start "$unit.timer" "$unit-stop.service"
 }
 
 # Controllers keep the secret with which they were made.
 renew_secrets() {
-	for controller in $(list_controllers "$prefix$1"); do
+	for controller in $(list_controllers "$1"); do
 		[ -z "$secret" ] || [ ! -e "$controller/dhchap_secret" ] ||
 			[ "$(cat "$controller/dhchap_secret")" = "$secret" ] ||
 			printf %s "$secret" >"$controller/dhchap_secret" || :
@@ -152,20 +333,21 @@ renew_secrets() {
 
 await_disk() {
 	disk=/dev/disk/by-id/nvme-uuid.$2
-	for _ in $(seq 30); do
+	for second in $(seq 30); do
+		[ $((second % 10)) != 5 ] || [ -e "$disk" ] || (connect)
 		[ -e "$disk" ] && timeout 20 dd if="$disk" of=/dev/null bs=4096 count=1 iflag=direct 2>/dev/null && break
 		sleep 1
 	done
 	[ -e "$disk" ] || fail "volume $1 has not appeared: see \"dmesg\" here, and \"xbd status\" on a server"
 	echo "volume $1 is $disk; for /etc/fstab:"
-	echo "$disk /srv/$1 auto _netdev,nofail,x-systemd.device-timeout=infinity 0 0"
+	echo "$disk /srv/$1 auto _netdev,nofail,x-systemd.before=remote-fs.target,x-systemd.device-timeout=120 0 0"
 }
 
 install() {
 	check_machine
 	[ -s /etc/nvme/hostid ] || cat /proc/sys/kernel/random/uuid >/etc/nvme/hostid
 	[ "$0" = "$base.sh" ] || cp "$0" "$base.sh"
-	rm -f "/run/$unit.keys" "$base.known"
+	rm -f "$state.keys" "$base.known"
 	[ -z "$keys" ] || ! has_systemd || systemctl --quiet enable --now tlshd
 	printf %s "$volumes" | while read -r _ uuid; do renew_secrets "$uuid"; done
 	connect
@@ -174,22 +356,38 @@ install() {
 	else
 		echo "xbd: without systemd, run \"sh $base.sh connect\" at boot and every minute" >&2
 	fi
-	printf %s "$volumes" | while read -r name uuid; do await_disk "$name" "$uuid"; done
+	printf %s "$volumes" | while read -r name uuid; do await_disk "$name" "$uuid" </dev/null; done
+}
+
+disconnect() {
+	for controller in $(list_controllers "$1"); do
+		delete_controller "$controller"
+	done
 }
 
 remove() {
-	! has_systemd || systemctl --quiet disable --now "$unit.timer" || :
-	for subsystem in $({ printf %s "$volumes" | sed "s/.* /$prefix/"; discover 2>/dev/null; } | cut -d ' ' -f 1); do
-		nvme disconnect --nqn="$subsystem" >/dev/null || :
+	if [ $# -gt 0 ]; then
+		[ ${#1} = 36 ] || fail "\"$1\" is not the UUID of a disk"
+		disconnect "$1"
+		return
+	fi
+	! has_systemd || systemctl --quiet disable --now "$unit.timer" "$unit-stop.service" || :
+	for uuid in $(printf %s "$volumes" | cut -d ' ' -f 2) $(discover 2>/dev/null | cut -d ' ' -f 1); do
+		disconnect "$uuid"
 	done
-	rm -f "$base".* "$units/$unit".* "/run/$unit.keys"
+	find /run -maxdepth 1 -name "$unit.*" ! -name '*.lock' -delete
+	rm -f "$base".* "$units/$unit".* "$units/$unit-stop.service"
 }
 
 [ "$0" != "$base.new" ] || trap 'rm -f "$base.new"' EXIT
-exec 9>"/run/$unit.lock"
-flock 9
 action=${1-}
 case $action in
-install | connect | remove) "$action" ;;
-*) fail "usage: sh SCRIPT [install|connect|remove]" ;;
+install | connect | remove)
+	exec 9>"$state.lock"
+	flock 9
+	;;
+stop) ;;
+*) fail "usage: sh SCRIPT [install|connect|remove [UUID]]" ;;
 esac
+shift
+"$action" "$@"

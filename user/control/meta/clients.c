@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/meta/clients.h"
 
+#include <inttypes.h>
 #include <openssl/hmac.h>
+#include <time.h>
 
 #include "base/json_items.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "control/meta/private.h"
 #include "sys/config/nets.h"
 
@@ -17,6 +20,7 @@ bool meta_client_read(const json_t *entry, struct meta_client *out)
 		.name = get_text(entry, "name"),
 		.nqn = get_text(entry, "nqn"),
 		.addresses = get_text(entry, "addresses"),
+		.machine = get_text(entry, "machine"),
 		.since = (uint64_t)json_integer_value(json_object_get(entry, "since")),
 		.has_secret = *secret,
 		.uses_tls = json_is_true(json_object_get(entry, "tls")),
@@ -89,6 +93,11 @@ uint64_t meta_clients_serial(const json_t *record)
 	return (uint64_t)json_integer_value(json_object_get(record, "serial"));
 }
 
+uint64_t meta_clients_next_serial(const json_t *record)
+{
+	return max_u64(meta_clients_serial(record) + 1, (uint64_t)time(NULL) * 1000);
+}
+
 json_t *meta_clients_find(const json_t *record, const char *list, const char *key,
 			  const char *value)
 {
@@ -118,12 +127,28 @@ int meta_grant_find_client(const json_t *grant, const char *client)
 	return -1;
 }
 
-bool meta_client_derive_key(const struct meta_client *c, const char *subsystem,
+uint64_t meta_grant_generation(const json_t *grant, const char *client)
+{
+	const json_t *all = json_object_get(grant, "generations");
+
+	return (uint64_t)json_integer_value(json_object_get(all, client));
+}
+
+uint64_t meta_machine_number(const char *machine)
+{
+	return strtoull(machine, NULL, 10);
+}
+
+bool meta_client_derive_key(const struct meta_client *c, const char *uuid, uint64_t generation,
 			    uint8_t key[META_SECRET_BYTES])
 {
-	char label[256];
-	int len = snprintf(label, sizeof(label), "xbd tls %s", subsystem ?: "nbd");
+	char label[128], suffix[24] = "";
+	int len;
 
+	if (generation)
+		snprintf(suffix, sizeof(suffix), ":g%" PRIu64, generation);
+	len = snprintf(label, sizeof(label), "xbd tls %s%s%s",
+		       uuid ? "nqn.2014-08.org.nvmexpress:uuid:" : "nbd", uuid ?: "", suffix);
 	return c->has_secret && (size_t)len < sizeof(label) &&
 	       HMAC(EVP_sha256(), c->secret, sizeof(c->secret), (const uint8_t *)label, (size_t)len,
 		    key, NULL);

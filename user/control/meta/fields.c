@@ -73,12 +73,12 @@ static const struct meta_schema sites = {
 const struct meta_schema meta_sites_schema = {.fields = FIELDS(NULL), .nested = {&sites}};
 static const struct meta_schema clients = {
 	.key = "clients",
-	.fields =
-		FIELDS("name", "nqn", "secret", "addresses", "tls", "nbd", "since", "unconfirmed"),
+	.fields = FIELDS("name", "nqn", "secret", "addresses", "tls", "nbd", "since", "unconfirmed",
+			 "machine", "exposed_to"),
 };
 static const struct meta_schema grants = {
 	.key = "grants",
-	.fields = FIELDS("volume", "shared", "clients"),
+	.fields = FIELDS("volume", "shared", "clients", "generations"),
 };
 const struct meta_schema meta_clients_schema = {.fields = FIELDS("serial"),
 						.nested = {&clients, &grants}};

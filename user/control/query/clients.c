@@ -63,6 +63,27 @@ int clients_check_unpublished(struct cluster *cl, const struct meta_volume *v)
 			    v->name, client, v->name, client);
 }
 
+int clients_check_renamable(struct cluster *cl, const struct meta_volume *v)
+{
+	AUTO(meta_clients) all = {0};
+	int err = clients_load(cl, &all);
+	const json_t *names =
+		json_object_get(meta_clients_find_grant(all.record, &v->uuid), "clients");
+	struct meta_client c;
+
+	FOR_ITEMS (name, err ? NULL : names)
+		if (meta_client_read(meta_clients_find(all.record, "clients", "name",
+						       json_string_value(name)),
+				     &c) &&
+		    c.uses_nbd)
+			return cluster_fail(
+				cl, -EBUSY,
+				"client %s knows volume %s by its name, through NBD: run \"xbd "
+				"volume unpublish %s %s\" first",
+				c.name, v->name, v->name, c.name);
+	return err;
+}
+
 const struct meta_volume *clients_find_volume(const struct meta_volumes *all, const json_t *grant)
 {
 	struct xbd_uuid uuid = {0};
@@ -92,7 +113,10 @@ static const char *judge_paths(const json_t *volume)
 	if (json_array_size(json_object_get(volume, "active")) ||
 	    json_array_size(json_object_get(volume, "nbd")))
 		return "connected";
-	return json_array_size(json_object_get(volume, "standby")) ? "waiting" : "not connected";
+	if (json_array_size(json_object_get(volume, "standby")))
+		return "waiting";
+	return json_array_size(json_object_get(volume, "timed_out")) ? "timed out"
+								     : "not connected";
 }
 
 static json_t *describe_volume(const char *client, const json_t *grant, const struct meta_volume *v,
@@ -117,6 +141,9 @@ static json_t *describe_volume(const char *client, const json_t *grant, const st
 		      "portals", ready, "missing_portals", missing, "active",
 		      list_paths(tag, portals, "active"), "standby",
 		      list_paths(tag, portals, "standby"), "nbd", list_paths(tag, portals, "nbd"));
+	json_object_set_new(o, "timed_out", list_paths(tag, portals, "lost"));
+	json_object_set_new(o, "generation",
+			    json_integer((json_int_t)meta_grant_generation(grant, client)));
 	json_object_set_new(o, "state", json_string(judge_paths(o)));
 	return o;
 }
@@ -158,12 +185,13 @@ json_t *clients_describe(const json_t *record, const struct meta_volumes *volume
 						      describe_volume(c.name, grant, v, portals));
 		}
 		json_array_append_new(list,
-				      json_pack("{s:s, s:s, s:b, s:s, s:s, s:o, s:o}", "name",
+				      json_pack("{s:s, s:s, s:b, s:s, s:s, s:s, s:o, s:o}", "name",
 						c.name, "nqn", c.nqn, "nbd", c.uses_nbd, "access",
 						c.uses_tls || !*c.nqn ? "tls"
 						: c.has_secret	      ? "secret"
 								      : "address",
-						"addresses", c.addresses, "volumes", granted,
+						"addresses", c.addresses, "exposed_to",
+						get_text(entry, "exposed_to"), "volumes", granted,
 						"refusals", list_refusals(c.name, portals)));
 	}
 	return list;

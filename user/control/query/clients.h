@@ -21,6 +21,8 @@ json_t *clients_list_users(struct cluster *cl, const struct meta_volume *v);
 int clients_check_local(struct cluster *cl, const struct meta_volume *v);
 /* -EBUSY: it has a client outside the cluster, connected or not. Also fails if that is unknown. */
 int clients_check_unpublished(struct cluster *cl, const struct meta_volume *v);
+/* The same, but only for a client that uses NBD. */
+int clients_check_renamable(struct cluster *cl, const struct meta_volume *v);
 
 /* NULL: it was deleted. */
 const struct meta_volume *clients_find_volume(const struct meta_volumes *all, const json_t *grant);

@@ -44,6 +44,19 @@ const char *portal_explain(const json_t *report)
 								     : get_text(report, "error");
 }
 
+bool portals_know_generations(json_t *by_host)
+{
+	const char *host;
+	json_t *report;
+
+	json_object_foreach(by_host, host, report)
+	{
+		if (!json_is_true(json_object_get(report, "generations")))
+			return false;
+	}
+	return true;
+}
+
 void portal_name_path(const char *client, const char *volume_uuid, char tag[PORTAL_TAG_LEN + 1])
 {
 	snprintf(tag, PORTAL_TAG_LEN + 1, "%08x",
@@ -57,5 +70,21 @@ bool portal_has_path(const json_t *report, const char *state, const char *tag)
 	for (size_t at = 0; at + PORTAL_TAG_LEN <= json_string_length(tags); at += PORTAL_TAG_LEN)
 		if (!memcmp(json_string_value(tags) + at, tag, PORTAL_TAG_LEN))
 			return true;
+	return false;
+}
+
+bool portals_have_path(json_t *by_host, const char *client, const char *volume_uuid)
+{
+	char tag[PORTAL_TAG_LEN + 1];
+	const char *host;
+	json_t *report;
+
+	portal_name_path(client, volume_uuid, tag);
+	json_object_foreach(by_host, host, report)
+	{
+		if (portal_has_path(report, "active", tag) ||
+		    portal_has_path(report, "standby", tag))
+			return true;
+	}
 	return false;
 }

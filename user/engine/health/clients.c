@@ -45,6 +45,8 @@ static void check_paths(struct findings *l, const json_t *entry, const json_t *v
 		FINDINGS_ADD(l, CLIENT_WITHOUT_PORTAL, .other = client);
 	else if (surely_waits(entry, volume, volumes))
 		FINDINGS_ADD(l, CLIENT_WAITING, .other = client);
+	else if (!strcmp(get_text(volume, "state"), "timed out"))
+		FINDINGS_ADD(l, CLIENT_TIMED_OUT, .other = client);
 	FOR_ITEMS (host, portals)
 		if (!has_host(volume, "active", host) && !has_host(volume, "standby", host))
 			snprintf(hosts + strlen(hosts), sizeof(hosts) - strlen(hosts), "%s%s",
@@ -71,6 +73,10 @@ void diagnose_clients(struct findings *l, const json_t *clients, const struct vo
 		FOR_ITEMS (volume, json_object_get(client, "volumes")) {
 			check_paths(l, client, volume, volumes);
 			check_portals(l, json_object_get(volume, "missing_portals"));
+		}
+		if (*get_text(client, "exposed_to")) {
+			findings_about(l, "host", get_text(client, "exposed_to"), HEALTH_GOOD);
+			FINDINGS_ADD(l, CLIENT_SECRET_EXPOSED, .other = get_text(client, "name"));
 		}
 		FOR_ITEMS (refusal, json_object_get(client, "refusals")) {
 			findings_about(l, "host", get_text(refusal, "host"), HEALTH_GOOD);

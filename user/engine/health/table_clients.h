@@ -7,6 +7,13 @@
 	X(CLIENT_WAITING, DOWN, "volume", "client {other} waits: none of its paths is active",     \
 	  "a failover takes seconds; if this stays, see the other findings, and \"xbd client "     \
 	  "list\" for a path to the owner")                                                        \
+	X(CLIENT_TIMED_OUT, DEGRADED, "volume",                                                    \
+	  "client {other} has timed out, and has no path: if it runs, its I/O waits",              \
+	  "check that machine and its network; if it is gone for good, run \"xbd volume "          \
+	  "unpublish\"")                                                                           \
+	X(CLIENT_SECRET_EXPOSED, DEGRADED, "host",                                                 \
+	  "it was removed, but still knows the secret of client {other}",                          \
+	  "run \"xbd client rekey {other}\", and its script on that client")                       \
 	X(CLIENT_WITHOUT_PORTAL, DOWN, "volume",                                                   \
 	  "client {other} cannot reach it: it has no named standbys",                              \
 	  "name some with \"xbd volume standby\"")                                                 \
@@ -17,7 +24,7 @@
 	X(CLIENT_REFUSED, DEGRADED, "host", "refusing client {other} {reason}",                    \
 	  "for a wrong secret or option, run the script of \"xbd volume publish\" on that "        \
 	  "client, or correct its options with "                                                   \
-	  "\"xbd client rekey\"")                                                                  \
+	  "\"xbd client rekey\"; stop a cloned machine, or give it its own NQN")                   \
 	X(PORTAL_NOT_LISTENING, DEGRADED, "host",                                                  \
 	  "it takes no clients of published volumes: {reason}",                                    \
 	  "see \"journalctl -u xbd-volumes\" there, or name other hosts with \"xbd volume "        \

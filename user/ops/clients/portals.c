@@ -64,10 +64,18 @@ static int choose_standbys(struct cluster *cl, const struct meta_volume *v,
 			return err;
 		err = err ?: cluster_wait(cl, &d);
 	}
+	if (err == -ETIMEDOUT && out->n && out->n < roster.n)
+		cluster_note(cl,
+			     "warning: only %u of %zu hosts take clients, so volume %s gets too "
+			     "few paths: "
+			     "start xbd-volumes on the others, and name them with \"xbd volume "
+			     "standby\"",
+			     out->n, (size_t)roster.n, v->name);
 	return err == -ETIMEDOUT ? 0 : err;
 }
 
-static int await_any_portal(struct cluster *cl, const struct meta_volume *v)
+/* It waits for all, so that their versions are known, but one is enough. */
+static int await_portals(struct cluster *cl, const struct meta_volume *v)
 {
 	const char *host = v->standbys.host[0];
 	struct deadline d = {START_MS};
@@ -75,24 +83,35 @@ static int await_any_portal(struct cluster *cl, const struct meta_volume *v)
 	for (;;) {
 		json_auto_t *portals = NULL;
 		int err = portals_load(cl, &portals);
+		uint32_t ready = 0;
 
 		for (uint32_t i = 0; i < v->standbys.n; i++)
-			if (!portal_explain(json_object_get(portals, v->standbys.host[i])))
-				return 0;
+			ready += !portal_explain(json_object_get(portals, v->standbys.host[i]));
+		if (ready == v->standbys.n)
+			return 0;
 		err = err ?: cluster_wait(cl, &d);
-		if (err == -ETIMEDOUT)
+		if (err == -ETIMEDOUT && !ready)
 			return cluster_fail(
 				cl, -EAGAIN, "no standby of volume %s takes clients; host %s: %s",
 				v->name, host, portal_explain(json_object_get(portals, host)));
 		if (err)
-			return err;
+			return err == -ETIMEDOUT ? 0 : err;
 	}
+}
+
+int portals_check_versions(struct edit *e)
+{
+	json_auto_t *portals = NULL;
+	int err = cluster_open(e->cl, false) ?: portals_load(e->cl, &portals);
+
+	e->has_old_portal = !portals_know_generations(portals);
+	return err;
 }
 
 int portals_prepare(struct cluster *cl, const struct meta_volume *v)
 {
 	struct meta_standbys chosen = {0};
-	int err = v->standbys.n ? await_any_portal(cl, v) : choose_standbys(cl, v, &chosen);
+	int err = v->standbys.n ? await_portals(cl, v) : choose_standbys(cl, v, &chosen);
 
 	if (err || v->standbys.n)
 		return err;

@@ -11,6 +11,7 @@ struct edit {
 	const struct client_request *r;
 	const struct meta_volume *v; /* NULL = all of the client's */
 	bool is_dry;
+	bool has_old_portal; /* new grants get no generation */
 	uint64_t serial;     /* of the record, afterwards */
 	uint64_t confirmed;  /* for edit_confirm: the serial that the hosts obey */
 	json_t *unconfirmed; /* a new reference: the hosts that must confirm a revocation, as keys
@@ -18,13 +19,16 @@ struct edit {
 };
 
 typedef int edit_fn(struct edit *e, json_t *record);
-edit_fn edit_add_client, edit_grant, edit_revoke, edit_rekey, edit_confirm, edit_remove;
+edit_fn edit_add_client, edit_grant, edit_revoke, edit_rekey, edit_confirm, edit_remove,
+	edit_expose;
 /* Reads the record, edits it and commits a change; repeats if another writer was faster. */
 int edit_record(struct edit *e, edit_fn *edit);
 
 /* portals.c */
 /* Names the standbys of a volume that has none. Fails unless one of them has a portal. */
 int portals_prepare(struct cluster *cl, const struct meta_volume *v);
+/* Sets e->has_old_portal. */
+int portals_check_versions(struct edit *e);
 /* Waits briefly until they know the record with this serial. The others get a note. */
 void portals_await_grant(struct cluster *cl, const char *volume, const struct edit *e);
 /* Adds those that may have a path to the volume, as keys. */

@@ -17,20 +17,20 @@
 static int check_unused(struct op *op)
 {
 	char client[XBD_NAME_MAX + 1];
+	bool is_owned;
 	int err;
 
 	if (*clients_name_user(op->cl, &op->v, &(bool){false}, client))
 		return 0;
 	service_close(op->cl, op->v.name);
-	err = owner_evict_unused(&op->owner, &op->v)
-		      ?: take_over_query(op->cl, &op->v, OPENER_IF_FREE);
+	err = owner_evict_unused(&op->owner, &op->v); /* its refusal has the remedy */
+	is_owned = !err;
+	err = err ?: take_over_query(op->cl, &op->v, OPENER_IF_FREE);
 	if (err != -EBUSY && err != -XBD_EINUSE)
 		return err == -ENOTCONN || err == -EINTR ? err : 0;
-	return cluster_fail(
-		op->cl, -EBUSY,
-		"%s: stop its clients there, or add --shared if its file system is made "
-		"for several hosts",
-		op->cl->why);
+	return cluster_fail(op->cl, -EBUSY,
+			    "%s%s, or add --shared if its file system is made for several hosts",
+			    op->cl->why, is_owned ? ": stop its clients there" : "");
 }
 
 static void note_new_sharing(struct op *op, const struct client_request *r)
@@ -59,7 +59,15 @@ int volume_publish(struct cluster *cl, const char *volume, const struct client_r
 		note_new_sharing(&op, r);
 	e.is_dry = false;
 	err = err ?: edit_record(&e, edit_add_client) ?: portals_prepare(cl, &op.v);
+	err = err ?: portals_check_versions(&e);
 	err = op_end(&op, err ?: edit_record(&e, edit_grant));
+	if (!err && e.has_old_portal)
+		cluster_note(
+			cl,
+			"warning: a host runs version 0.1.5, and would admit connections of an "
+			"earlier grant: "
+			"if client %s has had this volume, disconnect it there before you use it",
+			r->name);
 	if (!err)
 		portals_await_grant(cl, volume, &e);
 	return err;
@@ -69,8 +77,9 @@ static int revoke_access(struct cluster *cl, const struct meta_volume *v,
 			 const struct client_request *r, edit_fn *edit)
 {
 	struct edit e = {.cl = cl, .r = r, .v = v};
-	int err = edit_record(&e, edit) ?: portals_await_revocation(&e);
+	int err = portals_check_versions(&e) ?: edit_record(&e, edit);
 
+	err = err ?: portals_await_revocation(&e);
 	json_decref(e.unconfirmed);
 	e.confirmed = e.serial;
 	return err ?: edit_record(&e, edit_confirm);
@@ -92,6 +101,12 @@ int client_rekey(struct cluster *cl, const struct client_request *r)
 int client_remove(struct cluster *cl, const struct client_request *r)
 {
 	return client_rekey(cl, r) ?: edit_record(&(struct edit){.cl = cl, .r = r}, edit_remove);
+}
+
+int clients_expose(struct cluster *cl, const char *host)
+{
+	return edit_record(&(struct edit){.cl = cl, .r = &(struct client_request){.name = host}},
+			   edit_expose);
 }
 
 static bool listens_on_tcp(struct cluster *cl, const char *kind, const char *volume)

@@ -19,6 +19,8 @@ int volume_unpublish(struct cluster *cl, const char *volume, const struct client
 /* The options for access replace the stored ones, if any is given. */
 int client_rekey(struct cluster *cl, const struct client_request *r);
 int client_remove(struct cluster *cl, const struct client_request *r);
+/* Marks all secrets as known to a host that has left the cluster. A rekey clears the mark. */
+int clients_expose(struct cluster *cl, const char *host);
 
 /* Could this host serve the volume to a remote client now? It also works without etcd. */
 int volume_probe(struct cluster *cl, const char *volume);

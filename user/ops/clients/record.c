@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The changes of the record of clients. */
-#include <time.h>
-
+#include "base/guard.h"
 #include "base/json_items.h"
 #include "base/json_text.h"
-#include "base/minmax.h"
 #include "control/commit/commit.h"
 #include "ops/clients/private.h"
 #include "sys/io/file.h"
@@ -78,6 +76,7 @@ static int set_credentials(const struct edit *e, json_t *entry, bool keeps_acces
 		text_hex_format(secret, sizeof(secret), text);
 	json_object_update_new(
 		entry, json_pack("{s:s, s:I}", "secret", text, "since", (json_int_t)e->serial));
+	json_object_del(entry, "exposed_to");
 	if (!keeps_access)
 		json_object_update_new(entry, json_pack("{s:b, s:s}", "tls", e->r->uses_tls,
 							"addresses", e->r->addresses ?: ""));
@@ -116,6 +115,20 @@ int edit_add_client(struct edit *e, json_t *record)
 	return err ?: set_protocols(e, record, entry) ?: check_client(e, entry);
 }
 
+/* N7: no connection that was made under an earlier grant can return. */
+static void renew_generation(const struct edit *e, json_t *grant)
+{
+	json_t *all = json_object_get(grant, "generations");
+
+	if (e->has_old_portal || !GUARD(GRANT_HAS_GENERATION, true)) {
+		json_object_del(all, e->r->name);
+		return;
+	}
+	if (!all)
+		json_object_set_new(grant, "generations", all = json_object());
+	json_object_set_new(all, e->r->name, json_integer((json_int_t)e->serial));
+}
+
 int edit_grant(struct edit *e, json_t *record)
 {
 	json_t *grant = meta_clients_find_grant(record, &e->v->uuid), *names;
@@ -143,6 +156,7 @@ int edit_grant(struct edit *e, json_t *record)
 	if (json_array_size(names) >= META_GRANT_CLIENTS_MAX)
 		return cluster_fail(e->cl, -E2BIG, "a volume can have %u clients",
 				    META_GRANT_CLIENTS_MAX);
+	renew_generation(e, grant);
 	return json_array_append_new(names, json_string(e->r->name)) ? cluster_fail_memory(e->cl)
 								     : 0;
 }
@@ -179,7 +193,10 @@ static void drop_grants(const struct edit *e, json_t *record)
 		       *names = json_object_get(grant, "clients");
 		int at = e->v && grant != only ? -1 : meta_grant_find_client(grant, e->r->name);
 
-		if (at >= 0 && !json_array_remove(names, (size_t)at) && !json_array_size(names))
+		if (at < 0)
+			continue;
+		json_object_del(json_object_get(grant, "generations"), e->r->name);
+		if (!json_array_remove(names, (size_t)at) && !json_array_size(names))
 			json_array_remove(grants, i);
 	}
 }
@@ -198,6 +215,12 @@ int edit_rekey(struct edit *e, json_t *record)
 	json_t *entry = find_client(e, record);
 	int err = entry ? note_unconfirmed(e, record, entry) : fail_unknown(e);
 
+	/* Another machine gets the volumes, and the former one may get them back later. */
+	if (e->r->nqn && *get_text(entry, "nqn") && strcmp(e->r->nqn, get_text(entry, "nqn")) &&
+	    !e->has_old_portal)
+		FOR_ITEMS (grant, json_object_get(record, "grants"))
+			if (meta_grant_find_client(grant, e->r->name) >= 0)
+				renew_generation(e, grant);
 	err = err ?: set_credentials(e, entry, !sets_access(e->r));
 	return err ?: set_protocols(e, record, entry) ?: check_client(e, entry);
 }
@@ -220,6 +243,15 @@ int edit_remove(struct edit *e, json_t *record)
 		if (json_array_get(clients, i) == entry)
 			return json_array_remove(clients, i);
 	return fail_unknown(e);
+}
+
+/* The request has the host's name. */
+int edit_expose(struct edit *e, json_t *record)
+{
+	FOR_ITEMS (entry, json_object_get(record, "clients"))
+		if (*get_text(entry, "secret"))
+			json_object_set_new(entry, "exposed_to", json_string(e->r->name));
+	return 0;
 }
 
 /* The volumes are read after the record, so that each of its grants finds a volume that exists. */
@@ -258,7 +290,7 @@ static int edit_once(struct edit *e, edit_fn *edit)
 	int err = clients_load(e->cl, &all);
 	json_auto_t *before = json_deep_copy(all.record);
 
-	e->serial = max_u64(meta_clients_serial(before) + 1, (uint64_t)time(NULL) * 1000);
+	e->serial = meta_clients_next_serial(before);
 	err = err ?: drop_deleted_volumes(e->cl, all.record) ?: edit(e, all.record);
 	if (!err && !e->is_dry && !json_equal(before, all.record))
 		return store_record(e, &all);

@@ -103,6 +103,7 @@ int volume_rename(struct cluster *cl, const char *name, const char *new_name)
 	int err = begin_edit(&op, cl, name, OP_STEP | OP_NODES);
 
 	err = err ?: GUARD(RENAME_UNMIRRORED, check_mirror_name(&op, new_name));
+	err = err ?: GUARD(RENAME_WITHOUT_NBD, clients_check_renamable(cl, &op.v));
 	return op_end(&op, err ?: rename_locked(&op, new_name));
 }
 

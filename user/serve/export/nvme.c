@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The NVMe/TCP server as a front end of the export. Only the export service gives it clients. */
+#include "base/guard.h"
 #include "serve/export/private.h"
 #include "serve/frontend/nvme/server.h"
 
@@ -24,6 +25,13 @@ static void log_line(struct nvme_server *s, bool warning, const char *text)
 	log_select(before);
 }
 
+static bool knows_size(const struct nvme_server *s)
+{
+	const struct nvme_front *n = container_of(s, struct nvme_front, server);
+
+	return !GUARD(STANDBY_WITHHOLDS_SIZE, !volume_knows_size(&export_of(n->args)->vol));
+}
+
 static void adopt_client(void *state, struct parcel *p, const json_t *entry,
 			 const struct writer_record *parked)
 {
@@ -34,10 +42,12 @@ static void adopt_client(void *state, struct parcel *p, const json_t *entry,
 		char text[XBD_UUID_TEXT];
 
 		xbd_uuid_text(uuid, text);
-		n->server = (struct nvme_server){
-			.loop = n->args->loop, .task = n->args->task, .log = log_line};
+		n->server = (struct nvme_server){.loop = n->args->loop,
+						 .task = n->args->task,
+						 .log = log_line,
+						 .knows_size = knows_size};
 		nvme_subsystem_init(&n->server.subsystem, &nvme_server_ops, n->args->blk, uuid,
-				    text);
+				    text, n->args->volume);
 		nvme_server_init(&n->server);
 		n->is_open = true;
 	}

@@ -14,7 +14,7 @@
 
 struct admission {
 	char client[XBD_NAME_MAX + 1]; /* "" = it has not come through the portal */
-	uint64_t since;		       /* changes with the client's credentials */
+	uint64_t since;		       /* changes with its credentials, grant and machine */
 	bool is_shared;
 	bool uses_tls;
 	uint8_t key[NBD_TLS_KEY_BYTES];
@@ -69,7 +69,7 @@ static inline bool admission_is_revoked(const struct admission *a, const struct 
 	return *a->client && (!since || parcel_read_number(since) != a->since);
 }
 
-/* state: "active" or "standby" for NVMe, else "nbd". */
+/* state: "active", "standby" or, once after a timeout, "lost" for NVMe; else "nbd". */
 static inline void admission_list_path(json_t *paths, const char *client, const char *state)
 {
 	json_array_append_new(paths, json_pack("{s:s, s:s}", "client", client, "state", state));

@@ -209,6 +209,9 @@ static void run_round(struct loop_call *call)
 			return;
 		}
 	}
+	if (json_object_size(c->machines)) /* clients wait for the end of this round */
+		(void)eventfd_write(c->wake_fd, 1);
+	catalog_replace_machines(c);
 	if (c->meta ? c->owed || !meta_is_remote(c->meta) : c->why[0])
 		(void)poll(&(struct pollfd){c->wake_fd, POLLIN, 0}, 1, PAUSE_MS);
 	err = c->meta ? 0 : open_metadata(c);
@@ -231,6 +234,8 @@ static void free_catalog(struct loop_call *call)
 	json_decref(c->places);
 	json_decref(c->clients);
 	json_decref(c->portals);
+	json_decref(c->machines);
+	json_decref(c->refused);
 	json_decref(c->published);
 	if (c->wake_fd >= 0)
 		close(c->wake_fd);
@@ -249,8 +254,9 @@ struct catalog *catalog_new(const struct xbd_conf *conf, struct loop_task *task)
 			      .texts = json_object(),
 			      .versions = json_object(),
 			      .places = json_object(),
+			      .machines = json_object(),
 			      .owed = EVERYTHING};
-	if (c->wake_fd >= 0 && c->texts && c->versions && c->places)
+	if (c->wake_fd >= 0 && c->texts && c->versions && c->places && c->machines)
 		return c;
 	free_catalog(&c->call);
 	return NULL;

@@ -16,6 +16,8 @@ struct catalog {
 	struct loop_call call;
 	struct xbd_conf conf;
 	int wake_fd;
+	json_t *machines; /* by client: one that should replace the recorded one; a round clears it
+			   */
 
 	/* Results of a round. */
 	json_t *offered;	/* by volume: does this host offer it? NULL = not known yet */
@@ -28,6 +30,7 @@ struct catalog {
 	json_t *texts, *versions;
 	json_t *places;		     /* by volume: its entry for `published`, without the grant */
 	json_t *clients, *portals;   /* the newest record that it has seen, and the reports */
+	json_t *refused;	     /* as in publications.h */
 	bool are_clients_current;    /* the metadata has that record */
 	uint64_t clients_version;    /* of the one that it has */
 	int64_t portals_ms;	     /* when they were read */
@@ -46,6 +49,8 @@ void catalog_wake(struct catalog *c);
 void catalog_note_place(struct catalog *c, const struct meta_volume *v, int rank);
 /* Before the volumes are read, so that those are at least as new. */
 int catalog_read_clients(struct catalog *c, struct meta *m);
+/* At the start of a round. */
+void catalog_replace_machines(struct catalog *c);
 /* At the end of a round. */
 void catalog_publish(struct catalog *c);
 

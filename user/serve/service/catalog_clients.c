@@ -6,10 +6,11 @@
  */
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/json_items.h"
 #include "base/json_text.h"
 #include "control/commit/commit.h"
-#include "control/meta/clients.h"
+#include "control/query/clients.h"
 #include "control/query/portals.h"
 #include "serve/service/catalog.h"
 #include "sys/io/clock.h"
@@ -88,6 +89,67 @@ static void write_back(struct catalog *c, struct cluster *cl)
 	free(text);
 }
 
+static bool has_path(const json_t *record, json_t *portals, const char *client)
+{
+	FOR_ITEMS (grant, json_object_get(record, "grants"))
+		if (portals_have_path(portals, client, get_text(grant, "volume")))
+			return true;
+	return false;
+}
+
+/* N8. Does nothing if another host has recorded this machine, or a later one. */
+static int replace_machine(struct catalog *c, struct cluster *cl, const char *client,
+			   const char *machine)
+{
+	struct commit commit = {.cl = cl};
+	AUTO(meta_clients) all = {0};
+	json_auto_t *portals = NULL;
+	int err = clients_load(cl, &all) ?: portals_load(cl, &portals);
+	json_t *entry = meta_clients_find(all.record, "clients", "name", client);
+	char *text;
+
+	if (err || !entry ||
+	    meta_machine_number(get_text(entry, "machine")) >= meta_machine_number(machine))
+		return err;
+	if (meta_clients_serial(all.record) < meta_clients_serial(c->clients))
+		return cluster_fail(cl, -ERR_METADATA_OUTDATED,
+				    "the metadata has an older record of clients");
+	if (GUARD(MACHINE_HAS_LEFT, has_path(all.record, portals, client)))
+		return cluster_fail(cl, -EBUSY, "another machine with its NQN is connected");
+	json_object_set_new(entry, "machine", json_string(machine));
+	json_object_set_new(all.record, "serial",
+			    json_integer((json_int_t)meta_clients_next_serial(all.record)));
+	text = meta_clients_encode(all.record);
+	if (!text)
+		return cluster_fail_memory(cl);
+	commit_put_text(&commit, META_KEY_CLIENTS, text, all.version);
+	err = commit_apply(&commit);
+	free(text);
+	return err;
+}
+
+void catalog_replace_machines(struct catalog *c)
+{
+	struct cluster cl = {.conf = &c->conf, .meta = c->meta, .stop_fd = c->call.stop_fd};
+	const char *client;
+	json_t *machine;
+
+	json_decref(c->refused);
+	c->refused = json_object();
+	json_object_foreach(c->meta ? c->machines : NULL, client, machine)
+	{
+		int err, tries = 0;
+
+		do
+			err = replace_machine(c, &cl, client, json_string_value(machine));
+		while (err == -XBD_ESTALE && ++tries < CLUSTER_PUT_TRIES);
+		if (err)
+			json_object_set_new(c->refused, json_string_value(machine),
+					    json_string(text_sanitize(cl.why)));
+	}
+	json_object_clear(c->machines);
+}
+
 static void read_portals(struct catalog *c, struct cluster *cl)
 {
 	json_auto_t *portals = NULL;
@@ -121,8 +183,9 @@ void catalog_publish(struct catalog *c)
 	if (is_followed && json_object_size(volumes))
 		read_portals(c, &cl);
 	json_decref(c->published);
-	c->published = json_pack("{s:s, s:O?, s:b, s:o, s:O?, s:o}", "host", name_host(c), "record",
-				 c->clients, "current", is_followed && c->are_clients_current,
-				 "volumes", volumes, "portals", c->portals, "error",
-				 json_string(text_sanitize(c->clients_why)));
+	c->published =
+		json_pack("{s:s, s:O?, s:b, s:o, s:O?, s:O?, s:o}", "host", name_host(c), "record",
+			  c->clients, "current", is_followed && c->are_clients_current, "volumes",
+			  volumes, "portals", c->portals, "refused", c->refused, "error",
+			  json_string(text_sanitize(c->clients_why)));
 }

@@ -11,6 +11,36 @@
 #define END_MS	     500
 #define TAGS_MAX     1500u /* they fit in META_LOCK_TEXT_MAX */
 #define REFUSALS_MAX 8u
+#define REPORTS_AGE_NS                                                                             \
+	(30 * NS_S) /* the catalog has read those of the other hosts again by then                 \
+		     */
+
+static void forget_revoked(struct offer *o, const json_t *clients)
+{
+	const char *name;
+	json_t *since;
+
+	json_object_foreach(o->grants.clients, name, since)
+	{
+		if (!json_equal(since, json_object_get(clients, name)))
+			json_object_del(o->lost, name);
+	}
+}
+
+void grants_forget_returned(struct service *s)
+{
+	json_t *portals = json_object_get(s->portal.published, "portals"), *at;
+	const char *client;
+	void *next;
+
+	FOR_OFFERS (o, s)
+		json_object_foreach_safe(o->lost, next, client, at)
+		{
+			if (service_now(s) >= parcel_read_number(at) + REPORTS_AGE_NS &&
+			    portals_have_path(portals, client, o->uuid))
+				s->portal.has_news |= !json_object_del(o->lost, client);
+		}
+}
 
 /* published: NULL = it no longer is. */
 static void update_offer(struct offer *o, const json_t *all, const json_t *published)
@@ -23,6 +53,7 @@ static void update_offer(struct offer *o, const json_t *all, const json_t *publi
 	snprintf(o->uuid, sizeof(o->uuid), "%s", p.uuid);
 	if (json_equal(clients, o->grants.clients) && p.is_shared == o->grants.is_shared)
 		return;
+	forget_revoked(o, clients);
 	json_decref(o->grants.clients);
 	o->grants = (struct grants){.number = ++o->service->portal.grants,
 				    .is_shared = p.is_shared,
@@ -56,29 +87,48 @@ static bool is_confirmed(const struct offer *o)
 	return !offer_worker(o) || o->confirmed == o->grants.number;
 }
 
-/* *room: how many more tags the report takes. NULL = there are none. */
-static json_t *tag_paths(const struct service *s, const char *state, unsigned *room)
-{
-	char tags[TAGS_MAX * PORTAL_TAG_LEN + 1];
-	size_t n = 0;
+struct tags {
+	char text[TAGS_MAX * PORTAL_TAG_LEN + 1];
+	size_t first, n; /* those before `first` have another state */
+};
 
-	FOR_OFFERS (o, s)
+static void add_tag(struct tags *t, const struct offer *o, const char *client)
+{
+	if (t->n < TAGS_MAX)
+		portal_name_path(client, o->uuid, t->text + t->n++ * PORTAL_TAG_LEN);
+}
+
+static void add_tags(struct tags *t, const struct offer *o, const char *state)
+{
+	const char *client;
+	json_t *at;
+
+	if (strcmp(state, "lost")) {
 		FOR_ITEMS (path, o->paths)
-			if (n < *room && !strcmp(get_text(path, "state"), state))
-				portal_name_path(get_text(path, "client"), o->uuid,
-						 tags + n++ * PORTAL_TAG_LEN);
-	*room -= (unsigned)n;
-	return n ? json_string(tags) : NULL;
+			if (!strcmp(get_text(path, "state"), state))
+				add_tag(t, o, get_text(path, "client"));
+		return;
+	}
+	json_object_foreach(o->lost, client, at)
+	{
+		add_tag(t, o, client);
+	}
 }
 
 static json_t *list_paths(const struct service *s)
 {
-	unsigned room = TAGS_MAX;
-	json_t *active = tag_paths(s, "active", &room);
-	json_t *nbd = tag_paths(s, "nbd", &room);
+	static const char *const states[] = {"active", "nbd", "lost", "standby"};
+	json_t *paths = json_object();
+	struct tags t = {0};
 
-	return json_pack("{s:o*, s:o*, s:o*}", "active", active, "nbd", nbd, "standby",
-			 tag_paths(s, "standby", &room));
+	for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++, t.first = t.n) {
+		FOR_OFFERS (o, s)
+			add_tags(&t, o, states[i]);
+		if (t.n > t.first)
+			json_object_set_new(paths, states[i],
+					    json_string(t.text + t.first * PORTAL_TAG_LEN));
+	}
+	return paths;
 }
 
 static json_t *list_refusals(const struct portal *p)
@@ -103,7 +153,7 @@ static json_t *make_report(struct service *s)
 		are_confirmed &= is_confirmed(o);
 	if (are_confirmed)
 		p->confirmed = meta_clients_serial(publications_record(p->published));
-	return json_pack("{s:s, s:I, s:O?, s:i, s:s, s:o, s:o}", "host",
+	return json_pack("{s:b, s:s, s:I, s:O?, s:i, s:s, s:o, s:o}", "generations", true, "host",
 			 get_text(p->published, "host"), "serial", (json_int_t)p->confirmed,
 			 "addresses", p->addresses, "nbd_port",
 			 p->socket[PORTAL_NBD].poll ? (int)s->conf.export.portal_nbd_port : 0,

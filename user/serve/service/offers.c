@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json_items.h"
 #include "control/query/view_plan.h"
 #include "serve/export/worker.h"
 #include "serve/service/private.h"
@@ -46,6 +47,7 @@ void offer_free(struct offer *o)
 {
 	XBD_ASSERT(!offer_is_in_use(o) && !offer_listens(o));
 	waiting_report(&o->waiting, false, NULL);
+	json_decref(o->lost);
 	json_decref(o->refusal);
 	json_decref(o->grants.clients);
 	json_decref(o->paths);
@@ -81,6 +83,15 @@ void offer_set_paths(struct offer *o, json_t *paths, uint64_t confirmed)
 	json_decref(o->paths);
 	o->paths = json_incref(paths);
 	o->confirmed = confirmed;
+	FOR_ITEMS (path, paths) { /* the lost ones come first */
+		if (strcmp(get_text(path, "state"), "lost")) {
+			json_object_del(o->lost, get_text(path, "client"));
+			continue;
+		}
+		o->lost = o->lost ?: json_object();
+		json_object_set_new(o->lost, get_text(path, "client"),
+				    json_integer((json_int_t)service_now(o->service)));
+	}
 	o->service->portal.has_news = true;
 	loop_task_wake(&o->service->portal.task);
 }

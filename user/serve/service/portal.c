@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/bits.h"
+#include "base/guard.h"
+#include "base/minmax.h"
 #include "control/meta/holder.h"
 #include "serve/service/private.h"
 #include "serve/service/publications.h"
@@ -15,6 +17,7 @@
 #define TICK_NS		(250 * NS_MS)
 #define CHECK_NS	(2 * NS_S) /* for new addresses, and for a port that was in use */
 #define FAREWELL_MS	3600000u   /* so that the last client learns that it was removed */
+#define CACHE_NS	(2 * NS_S) /* after its start, the cached copy is used only this late */
 #define ADDRESSES_MAX	8u
 #define ACCEPTS_PER_RUN 32u
 #define BACKLOG		1024
@@ -203,9 +206,18 @@ static void run_portal(struct loop_task *t)
 
 	if (s->daemon.stopping)
 		return;
+	p->opens_at = p->opens_at ?: service_now(s) + CACHE_NS;
+	/* A client may have been revoked or replaced while this host was down. */
+	if (GUARD(PORTAL_AWAITS_METADATA,
+		  service_now(s) < p->opens_at && !parcel_flag(p->published, "current"))) {
+		loop_task_wake_at(t, p->opens_at);
+		return;
+	}
+	p->opens_at = min_u64(p->opens_at, service_now(s));
 	if (service_now(s) >= p->check_at) {
 		p->check_at = service_now(s) + CHECK_NS;
 		check_sockets(s);
+		grants_forget_returned(s);
 	}
 	visitors_run(s);
 	for (enum portal_port port = 0; port < PORTAL_PORTS; port++)
@@ -229,6 +241,7 @@ void portal_init(struct service *s)
 	loop_task_init(&p->task, &s->tasks, run_portal);
 	list_init(&p->visitors);
 	p->refusals = json_object();
+	p->machines = json_object();
 }
 
 void portal_close(struct service *s)
@@ -247,5 +260,6 @@ void portal_free(struct service *s)
 	json_decref(p->published);
 	json_decref(p->addresses);
 	json_decref(p->refusals);
+	json_decref(p->machines);
 	json_decref(p->report);
 }

@@ -52,6 +52,7 @@ struct offer {
 
 	struct grants grants; /* for its worker, with a reference; no `clients` = never published */
 	json_t *paths;	      /* as that worker has last reported them */
+	json_t *lost;	      /* by client: when its last path here timed out; NULL = none has */
 	uint64_t confirmed;   /* likewise: the number of the grants that it obeys */
 	char uuid[XBD_UUID_TEXT];	  /* while it is published */
 	char sole_user[XBD_NAME_MAX + 1]; /* the client that has it to itself, or "" */
@@ -87,7 +88,7 @@ struct portal {
 	struct loop_task task;
 	json_t *published; /* see publications.h */
 	struct portal_socket socket[PORTAL_PORTS];
-	uint64_t check_at;
+	uint64_t opens_at, check_at;
 	char address[NBD_HOST_TEXT]; /* of its sockets; "" = all */
 	json_t *addresses; /* at which clients reach it, as ADDRESS[/BITS]; NULL = it is off */
 	char why[256];	   /* a socket is missing */
@@ -96,6 +97,7 @@ struct portal {
 	unsigned nvisitors;
 	uint32_t visits;
 	json_t *refusals; /* by client or address: {"text", "until", "mistake"} */
+	json_t *machines; /* for the catalog's next round */
 
 	uint64_t grants;    /* the last number that some have got */
 	uint64_t confirmed; /* the serial of the record that all workers obey */
@@ -219,6 +221,8 @@ void reception_admit(struct offer *o, int fd, json_t *entry);
 /* The catalog has news. Takes a new reference. */
 void grants_apply(struct service *s, json_t *published);
 /* Keeps the portal's report in the metadata, or withdraws it. */
+/* A client that has timed out here, but has a path to another host, is not lost. */
+void grants_forget_returned(struct service *s);
 void grants_report(struct service *s, bool is_on);
 
 /* visitors.c */

@@ -3,7 +3,9 @@
 
 #include "base/json_items.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "serve/frontend/nbd/socket.h"
+#include "serve/frontend/nvme/name.h"
 #include "sys/config/nets.h"
 
 struct publication publication_of(const json_t *volume)
@@ -22,13 +24,9 @@ bool publications_find_client(const json_t *p, const char *key, const char *valu
 				out);
 }
 
-const json_t *publications_find_subsystem(const json_t *p, const char *nqn)
+const json_t *publications_find_uuid(const json_t *p, const char *uuid)
 {
-	size_t len = strlen(NVME_UUID_NQN);
-
-	return strncmp(nqn, NVME_UUID_NQN, len)
-		       ? NULL
-		       : json_object_get(json_object_get(p, "volumes"), nqn + len);
+	return json_object_get(json_object_get(p, "volumes"), uuid);
 }
 
 const json_t *publications_find_volume(const json_t *p, const char *name)
@@ -49,6 +47,12 @@ int publications_rank(const json_t *volume)
 	return (int)publication_of(volume).rank;
 }
 
+uint64_t publications_since(const json_t *volume, const struct meta_client *c, const char *machine)
+{
+	return max_u64(c->since, meta_grant_generation(volume, c->name)) +
+	       meta_machine_number(machine);
+}
+
 json_t *publications_list_grants(const json_t *p, const json_t *volume)
 {
 	const json_t *names = publications_rank(volume) < 0 ? NULL : publication_of(volume).clients;
@@ -57,7 +61,9 @@ json_t *publications_list_grants(const json_t *p, const json_t *volume)
 
 	FOR_ITEMS (name, names)
 		if (publications_find_client(p, "name", json_string_value(name), &c))
-			json_object_set_new(clients, c.name, json_integer((json_int_t)c.since));
+			json_object_set_new(clients, c.name,
+					    json_integer((json_int_t)publications_since(
+						    volume, &c, c.machine)));
 	return clients;
 }
 
@@ -85,8 +91,8 @@ static bool choose_address(const json_t *addresses, const struct sockaddr_storag
 }
 
 /* In the order of the standbys, so that the first one becomes the owner. */
-static size_t add_ports(const json_t *p, const json_t *volume, const struct sockaddr_storage *local,
-			struct nvme_port *ports)
+static size_t add_ports(const json_t *p, const json_t *volume, const struct meta_client *client,
+			const struct sockaddr_storage *local, struct nvme_port *ports)
 {
 	const json_t *standbys = publication_of(volume).standbys;
 	char own[NBD_HOST_TEXT];
@@ -99,8 +105,9 @@ static size_t add_ports(const json_t *p, const json_t *volume, const struct sock
 					json_string_value(json_array_get(standbys, i)));
 		struct nvme_port *port = &ports[n];
 
-		snprintf(port->subsystem, sizeof(port->subsystem), NVME_UUID_NQN "%s",
-			 publication_of(volume).uuid);
+		nvme_name_format(publication_of(volume).uuid,
+				 meta_grant_generation(volume, client->name), client->machine,
+				 port->subsystem);
 		port->id = (uint16_t)(i + 1);
 		if ((int)i == publications_rank(volume))
 			snprintf(port->address, sizeof(port->address), "%s", own);
@@ -130,7 +137,7 @@ struct nvme_port *publications_list_ports(const json_t *p, const struct meta_cli
 	json_object_foreach(ports ? volumes : NULL, uuid, volume)
 	{
 		if (meta_grant_find_client(volume, client->name) >= 0)
-			*n += add_ports(p, volume, local, ports + *n);
+			*n += add_ports(p, volume, client, local, ports + *n);
 	}
 	for (size_t i = 0; i < *n; i++)
 		ports[i].needs_tls = client->uses_tls;

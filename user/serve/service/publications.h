@@ -4,7 +4,8 @@
  * it:
  *
  *   {"host", "record": as in control/meta/clients.h, "current": the metadata has that record,
- *    "volumes": {UUID: struct publication}, "portals": {HOST: its report}, "error"}
+ *    "volumes": {UUID: struct publication}, "portals": {HOST: its report}, "error",
+ *    "refused": {MACHINE: why it has not replaced its client's}}
  */
 #ifndef XBD_SERVICE_PUBLICATIONS_H
 #define XBD_SERVICE_PUBLICATIONS_H
@@ -31,11 +32,13 @@ struct publication publication_of(const json_t *volume);
 bool publications_find_client(const json_t *p, const char *key, const char *value,
 			      struct meta_client *out);
 /* These return the entry in "volumes"; NULL = it is not published. */
-const json_t *publications_find_subsystem(const json_t *p, const char *nqn);
+const json_t *publications_find_uuid(const json_t *p, const char *uuid);
 const json_t *publications_find_volume(const json_t *p, const char *name);
 /* Its index among the standbys; -1 = this host is no path to it. */
 int publications_rank(const json_t *volume);
 
+/* Grows with each new secret, grant and machine. A worker ends connections that have another. */
+uint64_t publications_since(const json_t *volume, const struct meta_client *c, const char *machine);
 /* The `clients` of struct grants. volume may be NULL. */
 json_t *publications_list_grants(const json_t *p, const json_t *volume);
 /*

@@ -55,6 +55,8 @@ static bool follow_catalog(struct service *s)
 	if (!loop_call_is_busy(&c->call)) {
 		s->offered_ms = s->round_ms;
 		s->round_ms = (uint64_t)clock_now_ms();
+		json_object_update(c->machines, s->portal.machines);
+		json_object_clear(s->portal.machines);
 		(void)loop_call_start(&s->calls, &c->call);
 	}
 	return has_ended;

@@ -44,14 +44,34 @@ static bool is_granted(const json_t *volume, const struct meta_client *c)
 	return volume && !GUARD(CLIENT_GRANTED, meta_grant_find_client(volume, c->name) < 0);
 }
 
-static bool admit_to_volume(struct visit *v, const json_t *volume)
+/* N7 and N8. A newer generation or machine may only be unknown to this host yet. */
+static bool is_current(struct visit *v, const json_t *volume, const struct meta_client *c)
+{
+	uint64_t generation = meta_grant_generation(volume, c->name);
+
+	if (GUARD(CLIENT_GENERATION, v->name.generation != generation)) {
+		v->is_final = v->name.generation < generation;
+		return refuse(v, "its connection is of another grant");
+	}
+	if (!GUARD(CLIENT_MACHINE,
+		   strcmp(v->name.machine, c->machine) &&
+			   meta_machine_number(v->name.machine) <= meta_machine_number(c->machine)))
+		return true;
+	v->is_final = true;
+	refuse_mistake(v, "another machine with its NQN has replaced it");
+	return false;
+}
+
+static bool admit_to_volume(struct visit *v, const json_t *volume, const struct meta_client *c)
 {
 	int rank = publications_rank(volume);
 
+	if (!is_current(v, volume, c))
+		return false;
 	if (rank < 0)
 		return refuse(v, "this host is no standby of the volume");
 	snprintf(v->volume, sizeof(v->volume), "%s", publication_of(volume).name);
-	snprintf(v->uuid, sizeof(v->uuid), "%s", publication_of(volume).uuid);
+	v->admission.since = publications_since(volume, c, v->name.machine);
 	v->admission.is_shared = publication_of(volume).is_shared;
 	v->controller = (uint16_t)((unsigned)rank * CONTROLLERS_PER_HOST + 1 +
 				   v->number % (CONTROLLERS_PER_HOST - CONTROLLER_RESERVED));
@@ -59,11 +79,9 @@ static bool admit_to_volume(struct visit *v, const json_t *volume)
 }
 
 /* A grant whose volume has no record may only seem gone, as during a rebuild of the metadata. */
-static bool is_surely_gone(const json_t *p, const struct nvme_greeting *g, const char *client)
+static bool is_surely_gone(const json_t *p, const char *uuid, const char *client)
 {
-	const char *uuid = strrchr(g->subsystem, ':');
-	const json_t *grant =
-		meta_clients_find(publications_record(p), "grants", "volume", uuid ? uuid + 1 : "");
+	const json_t *grant = meta_clients_find(publications_record(p), "grants", "volume", uuid);
 
 	return !GUARD(REFUSAL_IS_CURRENT, !parcel_flag(p, "current")) &&
 	       meta_grant_find_client(grant, client) < 0;
@@ -72,27 +90,64 @@ static bool is_surely_gone(const json_t *p, const struct nvme_greeting *g, const
 static void judge_connect(struct visit *v, const json_t *p)
 {
 	struct nvme_greeting *g = &v->greeting;
-	const json_t *volume = publications_find_subsystem(p, g->subsystem);
+	const json_t *volume = nvme_name_parse(g->subsystem, &v->name)
+				       ? publications_find_uuid(p, v->name.uuid)
+				       : NULL;
 	bool discovers = !strcmp(g->subsystem, NVME_DISCOVERY_NQN) && !v->queue.id;
 	struct meta_client c;
 	bool is_known = publications_find_client(p, "nqn", g->host, &c);
-	bool is_final = false;
 
 	if (is_known)
 		identify_client(v, &c);
 	if (!is_known || (!discovers && !is_granted(volume, &c))) {
-		is_final = !v->refusal && is_surely_gone(p, g, c.name);
+		v->is_final = !v->refusal && is_surely_gone(p, v->name.uuid, c.name);
 		refuse(v, is_known ? "the volume is not published to it"
 				   : "its NQN is that of no client");
 	} else if (!discovers && GUARD(CLIENT_USES_TLS, c.uses_tls)) {
 		refuse_mistake(v, "it must use TLS");
-	} else if (!v->refusal && (discovers || admit_to_volume(v, volume))) {
+	} else if (!v->refusal && (discovers || admit_to_volume(v, volume, &c))) {
 		v->is_challenged = true;
 		nvme_greeting_admit(g, &v->queue, v->controller ?: 1,
 				    c.has_secret ? c.secret : NULL, v->challenge);
 	}
 	if (v->refusal)
-		nvme_greeting_refuse(g, &v->queue, v->refusal, is_final);
+		nvme_greeting_refuse(g, &v->queue, v->refusal,
+				     v->is_final ? NVME_INVALID_HOST : NVME_HOST_NOT_ALLOWED);
+}
+
+/* NULL = the machine may still replace the recorded one. */
+static const char *explain_replacement(const struct visit *v, const json_t *p,
+				       const struct meta_client *c, bool is_late)
+{
+	const char *why = get_text(json_object_get(p, "refused"), v->name.machine);
+
+	if (meta_machine_number(c->machine) >= meta_machine_number(v->name.machine))
+		return "another machine with its NQN has replaced it";
+	if (*why)
+		return why;
+	return is_late ? "it has booted, and the metadata is needed to record that" : NULL;
+}
+
+enum visit_step visit_await_machine(struct visit *v, const json_t *publications, bool is_late)
+{
+	const json_t *volume = publications_find_uuid(publications, v->name.uuid);
+	const char *why = "its access was revoked";
+	struct meta_client c;
+
+	if (publications_find_client(publications, "name", v->admission.client, &c) &&
+	    is_granted(volume, &c) &&
+	    publications_since(volume, &c, v->name.machine) == v->admission.since) {
+		if (!GUARD(MACHINE_IS_RECORDED, strcmp(c.machine, v->name.machine)))
+			return VISIT_ADMITTED;
+		why = explain_replacement(v, publications, &c, is_late);
+		v->is_mistake = why;
+	}
+	if (!why)
+		return VISIT_REPLACES;
+	snprintf(v->replacement_refusal, sizeof(v->replacement_refusal), "%s", why);
+	v->refusal = v->greeting.refusal = v->replacement_refusal;
+	v->greeting.state = NVME_REFUSED;
+	return v->admission.uses_tls ? VISIT_ENDED : VISIT_WAITS;
 }
 
 static void run_discovery(struct visit *v, const json_t *p)
@@ -131,7 +186,9 @@ enum visit_step visit_run_nvme(struct visit *v, const json_t *publications)
 	else if (q->in_head != q->in_tail) /* the worker would not get them */
 		nvme_queue_fail(q, "it has sent commands before it was admitted");
 	refuse(v, q->fault);
-	return q->fault ? VISIT_ENDED : *v->volume ? VISIT_ADMITTED : VISIT_DISCOVERS;
+	if (q->fault)
+		return VISIT_ENDED;
+	return *v->volume ? visit_await_machine(v, publications, false) : VISIT_DISCOVERS;
 }
 
 struct key_search {
@@ -139,6 +196,18 @@ struct key_search {
 	const json_t *publications;
 	bool is_nbd;
 };
+
+/* NBD cannot name a generation, but its key depends on that. */
+static const json_t *name_nbd_volume(struct visit *v, const json_t *p, const struct meta_client *c,
+				     const char *name)
+{
+	const json_t *volume = publications_find_volume(p, name);
+
+	snprintf(v->name.uuid, sizeof(v->name.uuid), "%s", publication_of(volume).uuid);
+	snprintf(v->name.machine, sizeof(v->name.machine), "%s", c->machine);
+	v->name.generation = meta_grant_generation(volume, c->name);
+	return volume;
+}
 
 /* "CLIENT+VOLUME" for NBD, and "NVMe1R01 HOST SUBSYSTEM DIGEST" for NVMe. */
 static const uint8_t *find_key(void *ctx, const char *identity)
@@ -158,17 +227,19 @@ static const uint8_t *find_key(void *ctx, const char *identity)
 		refuse(v, "its TLS identity is that of no client");
 		return NULL;
 	}
-	volume = s->is_nbd ? publications_find_volume(p, target)
-			   : publications_find_subsystem(p, target);
+	volume = s->is_nbd			     ? name_nbd_volume(v, p, &c, target)
+		 : nvme_name_parse(target, &v->name) ? publications_find_uuid(p, v->name.uuid)
+						     : NULL;
 	identify_client(v, &c);
 	if (!is_granted(volume, &c))
 		refuse(v, "the volume is not published to it");
-	if (v->refusal || !admit_to_volume(v, volume))
+	if (v->refusal || !admit_to_volume(v, volume, &c))
 		return NULL;
 	snprintf(v->greeting.host, sizeof(v->greeting.host), "%s", c.nqn);
+	snprintf(v->greeting.subsystem, sizeof(v->greeting.subsystem), "%s", target);
 	v->greeting.controller = v->controller;
-	v->admission.uses_tls =
-		meta_client_derive_key(&c, s->is_nbd ? NULL : target, v->admission.key);
+	v->admission.uses_tls = meta_client_derive_key(&c, s->is_nbd ? NULL : v->name.uuid,
+						       v->name.generation, v->admission.key);
 	return v->admission.uses_tls ? v->admission.key : NULL;
 }
 
@@ -186,7 +257,7 @@ enum visit_step visit_check_hello(struct visit *v, const json_t *publications, b
 	if (len < RECORD_HEADER_BYTES || len < record_len)
 		return VISIT_WAITS;
 	if (nbd_tls_check_hello(&tls, record_len, &(struct nbd_key_finder){find_key, &search}))
-		return VISIT_ADMITTED;
+		return visit_await_machine(v, publications, false);
 	if (v->admission.uses_tls)
 		refuse_mistake(v, "its TLS key is wrong");
 	refuse(v, "it offers no pre-shared key for TLS 1.3");

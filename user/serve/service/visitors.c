@@ -15,6 +15,7 @@
 #define VISITORS_MAX 512u
 #define DISCOVERY_NS (60 * NS_S) /* between two commands */
 #define REFUSAL_NS   (45 * NS_S) /* a client's timer has tried again by then */
+#define REPLACE_NS   (5 * NS_S)	 /* the client's script waits 10 s */
 #define REFUSALS_MAX 64u
 #define RECEIVE_MAX  (16u << 10) /* in one run; no greeting needs a larger PDU */
 
@@ -25,6 +26,7 @@ struct visitor {
 	int fd;
 	bool is_nbd, is_readable;
 	uint64_t until_ns;
+	uint64_t replace_by_ns;	  /* 0 = it does not wait for the record of its machine */
 	char worker_refusal[200]; /* "" = no worker has had it */
 	struct nbd_greeter nbd;
 	struct visit visit;
@@ -107,7 +109,7 @@ static void pass_on(struct service *s, struct visitor *v)
 				      "fixed", v->nbd.fixed, "no_zeroes", v->nbd.no_zeroes)
 			  : nvme_describe_connection(&v->visit.queue, &v->visit.greeting);
 	if (admission_save(&v->visit.admission, entry) ||
-	    json_object_set_new(entry, "uuid", json_string(v->visit.uuid))) {
+	    json_object_set_new(entry, "uuid", json_string(v->visit.name.uuid))) {
 		json_decref(entry);
 		return;
 	}
@@ -172,15 +174,31 @@ static enum visit_step run_nbd(struct visitor *v)
 	return step == NBD_GREETING_WAITS ? VISIT_WAITS : VISIT_ENDED;
 }
 
+static void request_replacement(struct service *s, struct visitor *v)
+{
+	v->replace_by_ns = service_now(s) + REPLACE_NS;
+	json_object_set_new(s->portal.machines, v->visit.admission.client,
+			    json_string(v->visit.name.machine));
+	catalog_wake(s->catalog);
+}
+
 static void run_visitor(struct service *s, struct visitor *v)
 {
 	enum visit_step step = service_now(s) < v->until_ns ? VISIT_WAITS : VISIT_ENDED;
 	bool was_refused = v->visit.refusal;
 
-	if (step == VISIT_WAITS && v->is_readable) {
+	if (step == VISIT_WAITS && v->replace_by_ns) {
+		step = visit_await_machine(&v->visit, s->portal.published,
+					   service_now(s) >= v->replace_by_ns);
+		v->is_readable = true; /* its next command gets the refusal */
+	} else if (step == VISIT_WAITS && v->is_readable) {
 		v->is_readable = false;
 		step = v->is_nbd ? run_nbd(v) : run_nvme(v);
+		if (step == VISIT_REPLACES)
+			request_replacement(s, v);
 	}
+	if (step != VISIT_REPLACES)
+		v->replace_by_ns = 0;
 	if (step == VISIT_DISCOVERS)
 		v->until_ns = service_now(s) + DISCOVERY_NS;
 	else if (step == VISIT_ADMITTED)

@@ -8,11 +8,13 @@ import re
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import time
 
-from nvme_client import BUSY, INACCESSIBLE, INVALID_HOST, READ, Controller, Identity, Queue, Refused, discover
+from nvme_client import (AUTH_RECEIVE, AUTH_SEND, BUSY, FABRICS, INACCESSIBLE, INVALID_HOST, NOT_ALLOWED, READ, Controller,
+                         Identity, Queue, Refused, discover)
 
 XBD, DIR, NET, SERVICES = sys.argv[1:5]
 H1, H2 = f"{NET}.1", f"{NET}.2"
@@ -173,15 +175,24 @@ def sharing():
         path.close()
 
 
+def read_challenge(identity, subsystem):
+    q = Queue(H1)
+    with q.s:
+        q.connect(identity.nqn, subsystem)
+        q.run(FABRICS, AUTH_SEND, (0xe9010100,), struct.pack("<4xHBB4B30s30s", 7, 0, 1, 1, 0, 1, 1, b"\1", b"\0"))
+        return q.run(FABRICS, AUTH_RECEIVE, (0xe9010100,), length=4096)[1][16:48]
+
+
 def access():
     own, other = publish("own", "own"), publish("other", "other")
-    subsystem = own.subsystems["own"]
+    subsystem = own.find_subsystem(H1, "own")
     assert discover(H1, own) == [(subsystem, H1), (subsystem, H2)]
     path = Controller(H1, own, "own").await_active()
     path.write(0, NEW)
 
     stranger, thief, guesser = copy.copy(own), copy.copy(other), copy.copy(own)
-    stranger.nqn, thief.subsystems, guesser.secret = own.nqn + "x", own.subsystems, other.secret
+    stranger.nqn, guesser.secret = own.nqn + "x", other.secret
+    thief.uuids, thief.subsystems = own.uuids, own.subsystems
     assert failure_of(lambda: discover(H1, stranger)) == INVALID_HOST
     assert failure_of(lambda: Controller(H1, thief, "own")) == INVALID_HOST
     assert failure_of(lambda: Controller(H1, guesser, "own")) == BUSY
@@ -191,11 +202,19 @@ def access():
     q.connect(own.nqn, subsystem, path.id)
     assert failure_of(lambda: q.run(READ, 1, length=path.block)) == BUSY
 
+    assert read_challenge(own, subsystem) != read_challenge(own, subsystem)
+    with open(f"{DIR}/connect.sh", "w", encoding="ascii") as script:
+        os.fchmod(script.fileno(), 0o644)
+        subprocess.run([XBD, "--config", f"{DIR}/h1.conf", "volume", "publish", "own", "own"], stdout=script,
+                       stderr=subprocess.DEVNULL, check=True)
+    assert [os.stat(f"{DIR}/{name}").st_mode & 0o077 for name in ("connect.sh", "meta/clients")] == [0, 0]
+
     xbd("volume publish own own --no-secret", "needs --address")
     near = publish("near", "near", f"--no-secret --address {NET}.9")
-    assert not near.secret and failure_of(lambda: Controller(H1, near, "near", f"{NET}.8")) == BUSY
+    assert not near.secret and failure_of(lambda: discover(H1, near, f"{NET}.8")) == NOT_ALLOWED
     Controller(H1, near, "near", f"{NET}.9").await_active().close()
-    assert failure_of(lambda: Controller(H1, publish("tls", "tls", "--with-tls"), "tls")) == BUSY
+    assert failure_of(lambda: Controller(H1, near, "near", f"{NET}.8")) == NOT_ALLOWED
+    assert failure_of(lambda: Controller(H1, publish("tls", "tls", "--with-tls"), "tls")) == NOT_ALLOWED
 
     # Connections that say nothing displace only each other.
     crowd = [socket.create_connection((H1, 4420), 30, (f"{NET}.7", 0)) for _ in range(600)]
@@ -233,7 +252,9 @@ def revocation():
     failure_of(lambda: Controller(H2, new, "taken"))
 
     # A host that is down could return with its cached copy. Later commands wait for it too.
-    publish("taken", "gone", create=None)
+    again = publish("taken", "gone", create=None)
+    assert failure_of(lambda: Controller(H1, new, "taken")) == INVALID_HOST
+    Controller(H1, again, "taken").close()
     supervisor = int(re.findall(r"^ready (\d+)", pathlib.Path(f"{DIR}/h2.out").read_text("ascii"), re.M)[-1])
     os.kill(supervisor, signal.SIGSTOP)
     try:
@@ -267,6 +288,10 @@ def nbd():
     xbd("volume unpublish guest kvm")
     assert io("read 0 4k").returncode
     xbd("volume probe guest", "offers volume guest over TCP")
+    script = xbd("volume publish guest kvm")
+    assert io("read 0 4k").returncode, "the key of a revoked grant works again"
+    run("sh", "-c", script, "sh", f"{DIR}/psk")
+    assert io("read -P 5 0 1M").returncode == 0
 
 
 def damaged_record():

@@ -67,7 +67,7 @@ static enum nvme_status run_feature(struct nvme_admin *a, const struct nvme_sqe 
 static void identify_controller(const struct nvme_admin *a, uint8_t *page)
 {
 	nvme_put_text(page + 4, 20, a->serial, ' ');
-	nvme_put_text(page + 24, 40, "xbd", ' ');
+	nvme_put_text(page + 24, 40, a->model, ' ');
 	nvme_put_text(page + 64, 8, XBD_VERSION_TEXT, ' ');
 	page[77] = __builtin_ctz(NVME_TRANSFER_MAX / NVME_PAGE_BYTES); /* MDTS */
 	nvme_put(page + 78, 2, a->controller);

@@ -28,7 +28,7 @@ struct nvme_admin_ops {
 /* Starts zeroed, except for the first group. */
 struct nvme_admin {
 	const struct nvme_admin_ops *ops;
-	const char *subsystem, *serial;
+	const char *subsystem, *serial, *model;
 	uint16_t controller;
 	uint32_t keep_alive_ms;
 

@@ -5,9 +5,12 @@
 
 #include "base/guard.h"
 #include "base/time.h"
+#include "serve/frontend/nvme/name.h"
 #include "serve/frontend/nvme/private.h"
 
-#define CONNECT_NS (15 * NS_S) /* Linux sends no Keep Alive before it has its I/O queue */
+#define CONNECT_NS	(15 * NS_S) /* Linux sends no Keep Alive before it has its I/O queue */
+#define REPEAT_FIRST_NS (2 * NS_S)
+#define REPEAT_LAST_NS	(64 * NS_S) /* a standby has noticed by then that it is cut off */
 
 static void wake_queue(struct nvme_controller *c, struct nvme_queue *q)
 {
@@ -44,11 +47,12 @@ static const struct blk_channel_ops channel_ops = {
 	.done = handle_completion, .wake = wake_controller, .trim = trim_buffers};
 
 void nvme_subsystem_init(struct nvme_subsystem *s, const struct nvme_subsystem_ops *ops,
-			 struct blk *blk, const struct xbd_uuid *uuid, const char *uuid_text)
+			 struct blk *blk, const struct xbd_uuid *uuid, const char *uuid_text,
+			 const char *name)
 {
 	*s = (struct nvme_subsystem){.ops = ops, .blk = blk, .uuid = *uuid};
-	snprintf(s->nqn, sizeof(s->nqn), NVME_UUID_NQN "%s", uuid_text);
-	snprintf(s->serial, sizeof(s->serial), "%s", uuid_text);
+	snprintf(s->uuid_text, sizeof(s->uuid_text), "%s", uuid_text);
+	snprintf(s->model, sizeof(s->model), "xbd %.36s", name);
 	list_init(&s->controllers);
 	list_init(&s->spare);
 }
@@ -56,7 +60,7 @@ void nvme_subsystem_init(struct nvme_subsystem *s, const struct nvme_subsystem_o
 static uint64_t next_expiry(const struct nvme_controller *c)
 {
 	return blk_now(c->subsystem->blk) +
-	       (c->had_io_queue ? c->admin.keep_alive_ms * NS_MS : CONNECT_NS);
+	       (c->path.is_ready ? c->admin.keep_alive_ms * NS_MS : CONNECT_NS);
 }
 
 static void close_queue(struct nvme_controller *c, struct nvme_queue *q)
@@ -103,7 +107,8 @@ static const char *check_admin_queue(const struct nvme_subsystem *s, const struc
 }
 
 static const char *add_controller(struct nvme_subsystem *s, struct nvme_queue *q,
-				  const struct nvme_greeting *g, const char *client)
+				  const struct nvme_greeting *g, const char *client,
+				  const char *model)
 {
 	struct nvme_controller *c = LIST_FIRST(struct nvme_controller, &s->spare, link);
 
@@ -114,11 +119,13 @@ static const char *add_controller(struct nvme_subsystem *s, struct nvme_queue *q
 		return "this host is out of memory";
 	c->subsystem = s;
 	c->admin_queue = q;
-	c->admin = (struct nvme_admin){&nvme_controller_pages, s->nqn, s->serial, g->controller,
-				       g->keep_alive_ms};
+	memcpy(c->nqn, g->subsystem, sizeof(c->nqn));
+	c->admin = (struct nvme_admin){&nvme_controller_pages, c->nqn,		s->uuid_text, model,
+				       g->controller,	       g->keep_alive_ms};
 	c->announced_size = blk_size(s->blk);
 	c->seen_state = BLK_PATH_STANDBY;
-	c->has_announced_state = c->had_io_queue = c->lingers = c->is_ended = false;
+	c->repeat_at = c->repeat_ns = 0;
+	c->has_announced_state = c->lingers = c->is_ended = false;
 	nvme_io_init(c);
 	snprintf(c->path.client, sizeof(c->path.client), "%s", client);
 	blk_path_open(&c->path, s->blk, &channel_ops, &s->stats, c, next_expiry(c));
@@ -131,14 +138,14 @@ static const char *add_io_queue(struct nvme_subsystem *s, struct nvme_queue *q,
 				const struct nvme_greeting *g, const char *client, bool is_shared)
 {
 	FOR_CONTROLLERS (c, s) {
-		if (c->admin.controller != g->controller || c->had_io_queue ||
+		if (c->admin.controller != g->controller || c->path.is_ready ||
 		    c->path.state == BLK_PATH_DEAD ||
-		    GUARD(NVME_OWN_CONTROLLER, strcmp(c->path.client, client)))
+		    GUARD(NVME_OWN_CONTROLLER,
+			  strcmp(c->path.client, client) || strcmp(c->nqn, g->subsystem)))
 			continue;
 		c->io_queue = q;
-		c->had_io_queue = true;
 		c->path.is_shared = is_shared;
-		blk_path_set_ready(&c->path, next_expiry(c));
+		blk_path_set_ready(&c->path, blk_now(s->blk) + c->admin.keep_alive_ms * NS_MS);
 		q->controller = c;
 		return NULL;
 	}
@@ -148,26 +155,51 @@ static const char *add_io_queue(struct nvme_subsystem *s, struct nvme_queue *q,
 void nvme_queue_attach(struct nvme_subsystem *s, struct nvme_queue *q,
 		       const struct nvme_greeting *g, const char *client, bool is_shared)
 {
+	struct nvme_name name;
+
 	XBD_ASSERT(g->state == NVME_GREETED && !q->controller && !q->fault);
-	if (strcmp(g->subsystem, s->nqn))
+	if (!nvme_name_parse(g->subsystem, &name) || strcmp(name.uuid, s->uuid_text))
 		q->fault = "it asks for another subsystem";
 	else if (q->id)
 		q->fault = add_io_queue(s, q, g, client, is_shared);
-	else
-		q->fault = check_admin_queue(s, g, client) ?: add_controller(s, q, g, client);
+	else /* udev's links have the model, so it stays as it is for grants of 0.1.5 */
+		q->fault = check_admin_queue(s, g, client)
+				   ?: add_controller(s, q, g, client,
+						     name.generation ? s->model : "xbd");
 }
 
-/* Linux does not use a path with an old size, so the size comes first. */
+/* pause_ns: 0 = at once, and for the last time. */
+static void plan_repeat(struct nvme_controller *c, uint64_t pause_ns)
+{
+	c->repeat_at = blk_now(c->subsystem->blk) + pause_ns;
+	c->repeat_ns = pause_ns < REPEAT_LAST_NS ? 2 * pause_ns : 0;
+}
+
+/*
+ * Linux does not use a path with an old size, so the size comes first. The active path repeats it,
+ * because the last scan may have been one through a standby with an old size.
+ */
 static void send_events(struct nvme_controller *c)
 {
 	uint64_t size = blk_size(c->subsystem->blk);
 
 	if (size != c->announced_size) {
-		if (nvme_admin_notify(&c->admin, c->admin_queue, NVME_EVENT_NAMESPACE))
-			c->announced_size = size;
+		if (!nvme_knows_size(c) ||
+		    !nvme_admin_notify(&c->admin, c->admin_queue, NVME_EVENT_NAMESPACE))
+			return;
+		if (c->announced_size && c->path.state == BLK_PATH_ACTIVE)
+			plan_repeat(c, REPEAT_FIRST_NS);
+		c->announced_size = size;
 	} else if (c->path.state == BLK_PATH_ACTIVE && !c->has_announced_state) {
 		c->has_announced_state =
 			nvme_admin_notify(&c->admin, c->admin_queue, NVME_EVENT_ANA);
+		if (c->has_announced_state && !c->repeat_at)
+			plan_repeat(c, 0);
+	} else if (c->repeat_at && blk_now(c->subsystem->blk) >= c->repeat_at &&
+		   nvme_admin_notify(&c->admin, c->admin_queue, NVME_EVENT_NAMESPACE)) {
+		c->repeat_at = 0;
+		if (c->repeat_ns)
+			plan_repeat(c, c->repeat_ns);
 	}
 }
 
@@ -223,7 +255,8 @@ static void run_controller(struct nvme_controller *c, bool has_grown)
 	struct nvme_subsystem *s = c->subsystem;
 	bool is_news = c->path.state != c->seen_state;
 
-	if (is_news && (c->path.state == BLK_PATH_ACTIVE || c->seen_state == BLK_PATH_ACTIVE))
+	if (is_news && (c->path.state == BLK_PATH_ACTIVE || c->seen_state == BLK_PATH_ACTIVE ||
+			c->path.has_expired))
 		s->ops->report(s, &c->path);
 	c->seen_state = c->path.state;
 	if (has_grown)

@@ -54,7 +54,7 @@ void nvme_discovery_start(struct nvme_discovery *d, const struct nvme_greeting *
 	static const struct nvme_admin_ops ops = {identify, read_log};
 
 	*d = (struct nvme_discovery){
-		{&ops, NVME_DISCOVERY_NQN, "discovery", g->controller, g->keep_alive_ms},
+		{&ops, NVME_DISCOVERY_NQN, "discovery", "xbd", g->controller, g->keep_alive_ms},
 		ports,
 		nports};
 }

@@ -69,12 +69,12 @@ void nvme_greeting_admit(struct nvme_greeting *g, struct nvme_queue *q, uint16_t
 }
 
 void nvme_greeting_refuse(struct nvme_greeting *g, struct nvme_queue *q, const char *cause,
-			  bool is_final)
+			  enum nvme_status status)
 {
 	XBD_ASSERT(g->state != NVME_GREETED && cause);
 	g->state = NVME_REFUSED;
 	g->refusal = cause;
-	nvme_queue_respond(q, g->command, is_final ? NVME_INVALID_HOST : NVME_CONTROLLER_BUSY, 0);
+	nvme_queue_respond(q, g->command, status, 0);
 }
 
 static bool offers_chap(const uint8_t *descriptor)
@@ -180,7 +180,7 @@ void nvme_greeting_run(struct nvme_greeting *g, struct nvme_queue *q)
 			cause = (g->state == NVME_AWAITS_CONNECT ? take_connect
 								 : authenticate)(g, q, &in);
 		if (cause)
-			nvme_greeting_refuse(g, q, cause, false);
+			nvme_greeting_refuse(g, q, cause, NVME_CONTROLLER_BUSY);
 		else
 			g->state++;
 	}

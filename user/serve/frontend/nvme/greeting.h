@@ -45,8 +45,8 @@ void nvme_greeting_run(struct nvme_greeting *g, struct nvme_queue *q);
  */
 void nvme_greeting_admit(struct nvme_greeting *g, struct nvme_queue *q, uint16_t controller,
 			 const uint8_t *secret, const uint8_t *challenge);
-/* is_final: Linux removes the path for good. Otherwise it retries. */
+/* With NVME_DO_NOT_RETRY in the status, Linux removes the path for good. */
 void nvme_greeting_refuse(struct nvme_greeting *g, struct nvme_queue *q, const char *cause,
-			  bool is_final);
+			  enum nvme_status status);
 
 #endif

@@ -7,8 +7,9 @@ enum { ANA_OPTIMIZED = 1, ANA_INACCESSIBLE = 3 };
 
 #define ANA_GROUP	1u
 #define ANA_ONLY_GROUPS 0x1u
+#define ZERO_CELSIUS	273u
 
-static const struct nvme_controller *controller_of(struct nvme_admin *a)
+static struct nvme_controller *controller_of(struct nvme_admin *a)
 {
 	return container_of(a, struct nvme_controller, admin);
 }
@@ -42,7 +43,7 @@ static void identify_namespace(const struct nvme_subsystem *s, uint8_t *page)
 		nvme_put(page + at, 8, blk_size(s->blk) / size);
 	page[24] = 0x12; /* NSFEAT: it has atomic and preferred sizes */
 	page[30] = 1;	 /* NMIC: shared */
-	page[33] = 0x09; /* DLFEAT: discarded blocks read as zeroes, and Write Zeroes discards */
+	page[33] = 0x08; /* DLFEAT: Write Zeroes discards; a discard promises no zeroes */
 	for (size_t i = 0; i < sizeof(block_sized); i++)
 		nvme_put(page + block_sized[i], 2, XBD_BLOCK_SIZE / size - 1);
 	nvme_put(page + 92, 4, ANA_GROUP);
@@ -63,7 +64,8 @@ static void list_identifiers(const struct nvme_subsystem *s, uint8_t *page)
 static enum nvme_status identify(struct nvme_admin *a, const struct nvme_sqe *sqe,
 				 uint8_t page[NVME_PAGE_BYTES])
 {
-	const struct nvme_subsystem *s = controller_of(a)->subsystem;
+	struct nvme_controller *c = controller_of(a);
+	const struct nvme_subsystem *s = c->subsystem;
 
 	switch ((uint8_t)sqe->dw10) {
 	case NVME_IDENTIFY_CONTROLLER:
@@ -79,6 +81,10 @@ static enum nvme_status identify(struct nvme_admin *a, const struct nvme_sqe *sq
 		nvme_put(page + 8, 8, NVME_DISCARD_MAX / nvme_block_size(s)); /* DMSL */
 		return NVME_SUCCESS;
 	case IDENTIFY_NAMESPACE:
+		if (!nvme_knows_size(c)) { /* Linux keeps what it has, or scans again later */
+			c->announced_size = 0;
+			return NVME_INTERRUPTED;
+		}
 		identify_namespace(s, page);
 		break;
 	case NAMESPACE_IDS:
@@ -106,6 +112,15 @@ static void add_ana_log(const struct nvme_controller *c, const struct nvme_log *
 	nvme_log_add(log, 0, page, sizeof(page));
 }
 
+/* A volume has neither a sensor nor spare blocks, but the page has no value for "none". */
+static void add_health_log(const struct nvme_log *log)
+{
+	uint8_t page[4] = {[3] = 100}; /* the spare, in percent */
+
+	nvme_put(page + 1, 2, ZERO_CELSIUS);
+	nvme_log_add(log, 0, page, sizeof(page));
+}
+
 static enum nvme_status read_log(struct nvme_admin *a, const struct nvme_log *log)
 {
 	switch (log->page) {
@@ -115,8 +130,10 @@ static enum nvme_status read_log(struct nvme_admin *a, const struct nvme_log *lo
 	case NVME_LOG_CHANGED_NAMESPACES:
 		nvme_log_add(log, 0, &(uint32_t){NVME_NAMESPACE}, 4);
 		return NVME_SUCCESS;
-	case NVME_LOG_ERRORS:
 	case NVME_LOG_HEALTH:
+		add_health_log(log);
+		return NVME_SUCCESS;
+	case NVME_LOG_ERRORS:
 	case NVME_LOG_FIRMWARE:
 		return NVME_SUCCESS; /* mandatory, and empty */
 	default:

@@ -83,6 +83,8 @@ static enum nvme_status parse_command(struct nvme_controller *c, struct blk_requ
 		return NVME_INVALID_NAMESPACE;
 	if (c->path.state != BLK_PATH_ACTIVE)
 		return NVME_ANA_INACCESSIBLE;
+	if (in->is_damaged) /* also if a program has changed its buffer in flight */
+		return NVME_TRANSIENT_TRANSPORT_ERROR;
 	if (sqe->flags & FUSED)
 		return NVME_INVALID_FIELD;
 	if (in->len &&
@@ -173,11 +175,16 @@ static void take_data(struct nvme_controller *c, const struct nvme_input *in)
 	}
 	memcpy(c->staging + c->staged, in->data, in->len);
 	c->staged += in->len;
+	if (in->is_damaged)
+		cmd->status = NVME_TRANSIENT_TRANSPORT_ERROR;
 	if (c->staged < cmd->req.len)
 		return;
 	c->has_requested_data = false;
 	list_remove(&cmd->link);
-	start_command(c, cmd, c->staging);
+	if (cmd->status)
+		make_ready(c, cmd);
+	else
+		start_command(c, cmd, c->staging);
 }
 
 /* False: it waits for a buffer. */

@@ -16,6 +16,12 @@ static inline uint32_t nvme_block_size(const struct nvme_subsystem *s)
 	return blk_sector_size(s->blk) ?: SECTOR_LARGE;
 }
 
+/* N9: Linux gives the disk the size of its last scan, and disables all paths with another. */
+static inline bool nvme_knows_size(const struct nvme_controller *c)
+{
+	return c->path.state == BLK_PATH_ACTIVE || c->subsystem->ops->knows_size(c->subsystem);
+}
+
 /* identify.c */
 extern const struct nvme_admin_ops nvme_controller_pages;
 

@@ -120,8 +120,9 @@ bool nvme_queue_take(struct nvme_queue *q, struct nvme_input *in)
 	    q->in_tail - q->in_head < pdu.len)
 		return false;
 	in->data = at + pdu.data_offset;
+	in->is_damaged = is_damaged(q, NVME_DATA_DIGEST, in->data, in->len);
 	if (is_damaged(q, NVME_HEADER_DIGEST, at, pdu.header_len) ||
-	    is_damaged(q, NVME_DATA_DIGEST, in->data, in->len))
+	    (in->is_damaged && !(q->id && q->controller)))
 		return nvme_queue_fail(q, "a digest is wrong: the network has damaged a PDU");
 	q->in_head += pdu.len;
 	in->is_command = pdu.type == NVME_PDU_COMMAND;

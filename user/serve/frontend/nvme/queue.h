@@ -2,7 +2,7 @@
 /*
  * One NVMe/TCP connection, which is one queue pair, as a sans-I/O state machine: received bytes
  * become PDUs, and replies become bytes. A PDU is passed on only when it is complete and its
- * digests are right, so no part of a damaged write reaches the volume.
+ * digests are checked, so no part of a damaged write reaches the volume.
  *
  * The driver does
  *   nvme_queue_recv_iov(q, &iov); receive; nvme_queue_received(q, bytes);
@@ -39,6 +39,7 @@ struct nvme_queue {
 /* A command, or data that an R2T has requested. It is valid until nvme_queue_recv_iov. */
 struct nvme_input {
 	bool is_command;
+	bool is_damaged; /* its data is; only on an attached I/O queue */
 	union {
 		struct nvme_sqe sqe;
 		struct nvme_transfer transfer;

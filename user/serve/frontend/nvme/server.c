@@ -23,9 +23,11 @@ struct session {
 	uint64_t until_ns; /* 0 = it has a living controller */
 	struct admission admission;
 	struct nvme_greeting greeting;
-	char host[NVME_NQN_BYTES]; /* with TLS: whose key it is */
-	uint16_t controller;	   /* ... and the ID for an admin queue */
-	bool is_secure;		   /* ... whose handshake is over */
+	char host[NVME_NQN_BYTES];   /* with TLS: whose key it is */
+	char target[NVME_NQN_BYTES]; /* ... for which subsystem; "" = a portal of 0.1.5 has not said
+				      */
+	uint16_t controller;	     /* ... and the ID for an admin queue */
+	bool is_secure;		     /* ... whose handshake is over */
 	struct nbd_tls tls;
 	struct nvme_queue queue;
 	uint8_t tls_in[NBD_TLS_IN_BYTES], tls_out[NBD_TLS_OUT_BYTES];
@@ -66,8 +68,21 @@ static void wake_queue(struct nvme_subsystem *subsystem, struct nvme_queue *q)
 
 static void report_path(struct nvme_subsystem *subsystem, const struct blk_path *p)
 {
-	log_client(container_of(subsystem, struct nvme_server, subsystem), false, p->client,
-		   p->cause ? "its active path has ended: " : "its path is active", p->cause ?: "");
+	struct nvme_server *s = container_of(subsystem, struct nvme_server, subsystem);
+
+	log_client(s, false, p->client, p->cause ? "its path has ended: " : "its path is active",
+		   p->cause ?: "");
+	if (!p->has_expired || !p->is_ready)
+		return;
+	s->lost = s->lost ?: json_array();
+	admission_list_path(s->lost, p->client, "lost");
+}
+
+static bool knows_size(const struct nvme_subsystem *subsystem)
+{
+	const struct nvme_server *s = container_of(subsystem, struct nvme_server, subsystem);
+
+	return s->knows_size(s);
 }
 
 /* The kernel may fill the buffer at any time, so the receive is cancelled first. */
@@ -81,7 +96,8 @@ static void request_trim(struct nvme_subsystem *subsystem, struct nvme_queue *q)
 	io_uring_prep_cancel(loop_sqe(ss->server->loop, NULL), &ss->on_recv, 0);
 }
 
-const struct nvme_subsystem_ops nvme_server_ops = {wake_queue, report_path, request_trim};
+const struct nvme_subsystem_ops nvme_server_ops = {wake_queue, report_path, request_trim,
+						   knows_size};
 
 static void trim_buffers(struct session *ss)
 {
@@ -173,8 +189,9 @@ static void greet_in_tls(struct session *ss)
 	nvme_greeting_run(g, &ss->queue);
 	if (g->state != NVME_AWAITS_VERDICT)
 		return;
-	if (strcmp(g->host, ss->host)) {
-		nvme_greeting_refuse(g, &ss->queue, "its NQN is not that of its key", false);
+	if (strcmp(g->host, ss->host) || (*ss->target && strcmp(g->subsystem, ss->target))) {
+		nvme_greeting_refuse(g, &ss->queue, "its NQNs are not those of its key",
+				     NVME_HOST_NOT_ALLOWED);
 		return;
 	}
 	nvme_greeting_admit(g, &ss->queue, ss->controller, NULL, NULL);
@@ -299,6 +316,7 @@ void nvme_server_free(struct nvme_server *s)
 	XBD_ASSERT(!s->nsessions);
 	loop_timer_cancel(s->loop, &s->timer);
 	nvme_subsystem_free(&s->subsystem);
+	json_decref(s->lost);
 }
 
 json_t *nvme_describe_connection(const struct nvme_queue *q, const struct nvme_greeting *g)
@@ -352,6 +370,7 @@ void nvme_server_adopt(struct nvme_server *s, struct parcel *p, const json_t *en
 	ss->on_send.fn = on_send;
 	ss->controller = (uint16_t)parcel_number(entry, "controller");
 	snprintf(ss->host, sizeof(ss->host), "%s", get_text(entry, "host"));
+	snprintf(ss->target, sizeof(ss->target), "%s", get_text(entry, "subsystem"));
 	admission_restore(&ss->admission, entry);
 	list_append(&s->sessions, &ss->link);
 	s->nsessions++;
@@ -400,12 +419,14 @@ bool nvme_server_apply_grants(struct nvme_server *s, const struct grants *grants
 	FOR_SESSIONS (ss, s)
 		if (admission_is_revoked(&ss->admission, grants))
 			close_controller(ss, REVOKED);
+	json_array_extend(paths, s->lost);
+	json_array_clear(s->lost);
 	FOR_CONTROLLERS (c, &s->subsystem) {
 		bool is_dead = c->path.state == BLK_PATH_DEAD;
 
 		c->path.is_shared = grants->is_shared;
 		is_drained &= !is_dead || !c->path.channel.outstanding;
-		if (!is_dead && c->had_io_queue)
+		if (!is_dead && c->path.is_ready)
 			admission_list_path(paths, c->path.client,
 					    c->path.state == BLK_PATH_ACTIVE ? "active"
 									     : "standby");

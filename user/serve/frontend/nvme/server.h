@@ -4,6 +4,7 @@
  * own, and adopts what the portal of the export service has authenticated. See proto/clients.md.
  *
  * Each file calls only those listed before it. All but the last are sans-I/O:
+ *   name         the NQN of a subsystem
  *   queue        PDUs and digests; wire has the constants
  *   greeting     Connect and authentication
  *   admin        the admin queue; discovery: the portal's controller
@@ -26,10 +27,12 @@ struct nvme_server {
 	struct loop *loop;
 	struct loop_task *task; /* calls nvme_server_run after blk_run */
 	void (*log)(struct nvme_server *s, bool warning, const char *text);
+	bool (*knows_size)(const struct nvme_server *s); /* as in struct nvme_subsystem_ops */
 
 	/* private */
 	struct list sessions, ready;
 	unsigned nsessions;
+	json_t *lost; /* entries for the next list of paths; NULL = none */
 	struct loop_timer timer;
 };
 
@@ -41,7 +44,7 @@ void nvme_server_free(struct nvme_server *s);
 
 /*
  * The portal's side: a new entry for a parcel's connections. With TLS, the handshake and the
- * greeting have yet to begin, and `g` has only the host and the controller's ID.
+ * greeting have yet to begin, and `g` has only the NQNs and the controller's ID.
  */
 json_t *nvme_describe_connection(const struct nvme_queue *q, const struct nvme_greeting *g);
 void nvme_restore_connection(struct nvme_queue *q, struct nvme_greeting *g, const json_t *entry);

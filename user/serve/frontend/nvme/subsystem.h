@@ -37,8 +37,10 @@ struct nvme_controller {
 	struct nvme_queue *admin_queue, *io_queue; /* NULL = not attached */
 	struct nvme_admin admin;
 	enum blk_path_state seen_state; /* by nvme_subsystem_run */
-	uint64_t announced_size;
-	bool has_announced_state, had_io_queue;
+	char nqn[NVME_NQN_BYTES];	/* as the host has asked for the subsystem */
+	uint64_t announced_size;	/* 0 = the host has none from this controller */
+	uint64_t repeat_at, repeat_ns;	/* of the event for the size; 0 = it is not repeated */
+	bool has_announced_state;
 	bool lingers;  /* it is dead, but the host may still shut it down */
 	bool is_ended; /* its commands are cancelled */
 
@@ -56,17 +58,19 @@ struct nvme_controller {
 struct nvme_subsystem_ops {
 	/* The queue has output, a fault, or can go on. May come at any time. */
 	void (*wake)(struct nvme_subsystem *s, struct nvme_queue *q);
-	/* An active path has begun or ended. */
+	/* An active path has begun or ended, or any path has timed out. */
 	void (*report)(struct nvme_subsystem *s, const struct blk_path *path);
 	/* As in struct blk_channel_ops. */
 	void (*trim)(struct nvme_subsystem *s, struct nvme_queue *q);
+	/* False: the volume may have grown without this host's knowledge. */
+	bool (*knows_size)(const struct nvme_subsystem *s);
 };
 
 struct nvme_subsystem {
 	const struct nvme_subsystem_ops *ops;
 	struct blk *blk;
 	struct xbd_uuid uuid;
-	char nqn[NVME_NQN_BYTES], serial[21];
+	char uuid_text[NVME_UUID_BYTES], model[41];
 	struct blk_stats stats;
 	struct list controllers;
 	struct list spare; /* their channels must outlive the volume */
@@ -76,9 +80,10 @@ struct nvme_subsystem {
 
 #define FOR_CONTROLLERS(c, s) LIST_FOR_EACH (struct nvme_controller, c, &(s)->controllers, link)
 
-/* uuid_text: of the volume. */
+/* uuid_text and name: of the volume. */
 void nvme_subsystem_init(struct nvme_subsystem *s, const struct nvme_subsystem_ops *ops,
-			 struct blk *blk, const struct xbd_uuid *uuid, const char *uuid_text);
+			 struct blk *blk, const struct xbd_uuid *uuid, const char *uuid_text,
+			 const char *name);
 /* The volume must be stopped, and all queues detached. */
 void nvme_subsystem_free(struct nvme_subsystem *s);
 /* Once per loop iteration: announces growth, and frees dead controllers. */

@@ -13,6 +13,7 @@ _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "fields are used as th
 #define NVME_DISCOVERY_NQN  "nqn.2014-08.org.nvmexpress.discovery"
 #define NVME_UUID_NQN	    "nqn.2014-08.org.nvmexpress:uuid:" /* and a volume's UUID */
 #define NVME_NQN_BYTES	    224u			       /* with its NUL */
+#define NVME_UUID_BYTES	    37u				       /* likewise, as text */
 #define NVME_VERSION	    0x10400u
 #define NVME_PAGE_BYTES	    4096u
 #define NVME_DIGEST_BYTES   4u
@@ -122,7 +123,10 @@ enum nvme_status {
 	NVME_INVALID_HOST = NVME_DO_NOT_RETRY | 0x184,
 	NVME_WRITE_FAULT = NVME_DO_NOT_RETRY | 0x280,
 	NVME_READ_ERROR = NVME_DO_NOT_RETRY | 0x281,
+	NVME_INTERRUPTED = 0x21,
+	NVME_TRANSIENT_TRANSPORT_ERROR = 0x22,
 	NVME_CONTROLLER_BUSY = 0x181,
+	NVME_HOST_NOT_ALLOWED = 0x184, /* NVME_INVALID_HOST, but it may try again */
 	NVME_ANA_INACCESSIBLE = 0x302,
 };
 

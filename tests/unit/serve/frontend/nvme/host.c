@@ -128,7 +128,8 @@ void host_attach(struct nvme_subsystem *s, struct nvme_queue *q, const char *cli
 	struct nvme_greeting g = {0};
 
 	host_initialize(q, digests);
-	host_connect(q, "nqn.host", s->nqn, keep_alive_ms == HOST_IO_QUEUE ? id : 0, keep_alive_ms);
+	host_connect(q, "nqn.host", NVME_UUID_NQN HOST_UUID,
+		     keep_alive_ms == HOST_IO_QUEUE ? id : 0, keep_alive_ms);
 	nvme_greeting_run(&g, q);
 	nvme_greeting_admit(&g, q, id, NULL, NULL);
 	XBD_ASSERT(!host_receive(q)->status);

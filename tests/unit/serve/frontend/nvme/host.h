@@ -6,6 +6,7 @@
 #include "serve/frontend/nvme/subsystem.h"
 
 #define HOST_NO_REPLY (-1)
+#define HOST_UUID     "01000000-0000-0000-0000-000000000000"
 
 struct host_reply {
 	int status; /* or HOST_NO_REPLY */

@@ -1,102 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Controllers and their queues, on a volume in memory. */
-#include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
-#include "../../../engine/block/memory.h"
-#include "base/error.h"
-#include "base/time.h"
-#include "host.h"
-
-#define SIZE	      (8u << 20)
-#define BLOCK	      XBD_BLOCK_SIZE
-#define KEEP_ALIVE_MS 3000u
-#define DIGESTS	      (NVME_HEADER_DIGEST | NVME_DATA_DIGEST)
-
-static struct memory memory;
-static struct blk blk;
-static struct nvme_subsystem subsystem;
-static struct nvme_queue queues[4], *const admin = queues, *const io = queues + 1;
-static uint8_t data[NVME_TRANSFER_MAX];
-
-static void ignore_queue(struct nvme_subsystem *s, struct nvme_queue *q)
-{
-}
-
-static void ignore_path(struct nvme_subsystem *s, const struct blk_path *p)
-{
-}
-
-static void run_queues(void)
-{
-	blk_run(&blk);
-	blk_step_paths(&blk, true);
-	nvme_subsystem_run(&subsystem);
-	for (struct nvme_queue *q = queues; q < queues + 4; q++) {
-		if (q->controller && !q->fault)
-			nvme_queue_run(q);
-		if (q->fault)
-			nvme_queue_detach(q);
-	}
-}
-
-static void settle(void)
-{
-	for (int round = 0; round < 4; round++) {
-		run_queues();
-		memory_run(&memory, SIZE_MAX);
-	}
-}
-
-static void connect_client(struct nvme_queue *q, const char *client, uint16_t id)
-{
-	host_attach(&subsystem, q, client, id, KEEP_ALIVE_MS, DIGESTS);
-	host_attach(&subsystem, q + 1, client, id, HOST_IO_QUEUE, DIGESTS);
-	settle();
-}
-
-static int set_up(void **state)
-{
-	static const struct nvme_subsystem_ops ops = {ignore_queue, ignore_path, ignore_queue};
-
-	assert_int_equal(memory_init(&memory, SIZE, 4096), 0);
-	assert_int_equal(memory_attach(&memory, &blk, (struct blk_config){.mem_bytes = 2 << 20}),
-			 0);
-	for (size_t i = 0; i < sizeof(data); i++)
-		data[i] = (uint8_t)(1 + i % 251);
-	nvme_subsystem_init(&subsystem, &ops, &blk, &(struct xbd_uuid){{1}}, "volume");
-	connect_client(admin, "web", 1);
-	return 0;
-}
-
-static int tear_down(void **state)
-{
-	for (struct nvme_queue *q = queues; q < queues + 4; q++)
-		nvme_queue_fail(q, "the test has ended");
-	settle();
-	assert_true(list_is_empty(&subsystem.controllers) && list_is_empty(&blk.paths));
-	nvme_subsystem_free(&subsystem);
-	blk_free(&blk);
-	memory_free(&memory);
-	return 0;
-}
-
-static struct nvme_sqe transfer(enum nvme_opcode opcode, uint32_t block, uint32_t len)
-{
-	return (struct nvme_sqe){opcode, .nsid = 1, .sgl_len = len, .dw10 = block,
-				 .dw12 = len / BLOCK - 1};
-}
-
-static const struct host_reply *execute(struct nvme_queue *q, struct nvme_sqe sqe, uint32_t len)
-{
-	host_send(q, sqe, data, len);
-	settle();
-	return host_receive(q);
-}
+#include "fixture.h"
 
 static void data_can_follow_an_r2t_in_pieces(void **state)
 {
@@ -117,13 +21,38 @@ static void data_can_follow_an_r2t_in_pieces(void **state)
 	assert_non_null(io->fault);
 }
 
-static void a_damaged_write_never_reaches_the_volume(void **state)
+static void a_damaged_write_fails_alone(void **state)
 {
 	host_send(io, transfer(NVME_WRITE, 0, BLOCK), data, BLOCK);
 	io->in[io->in_tail - 100] ^= 1;
 	settle();
+	assert_int_equal(host_receive(io)->status, NVME_TRANSIENT_TRANSPORT_ERROR);
+
+	assert_int_equal(execute(io, transfer(NVME_WRITE, 0, BLOCK), 0)->requested, BLOCK);
+	host_send_data(io, 0, data, 1000);
+	io->in[io->in_tail - 100] ^= 1;
+	host_send_data(io, 1000, data, BLOCK - 1000);
+	settle();
+	assert_int_equal(host_receive(io)->status, NVME_TRANSIENT_TRANSPORT_ERROR);
+	assert_int_equal(memory.by_kind[CO_WRITE], 0);
+	assert_int_equal(execute(io, transfer(NVME_WRITE, 0, BLOCK), BLOCK)->status, NVME_SUCCESS);
+}
+
+static void a_damaged_header_ends_the_path(void **state)
+{
+	host_send(io, transfer(NVME_WRITE, 0, BLOCK), data, BLOCK);
+	io->in[io->in_head + 48] ^= 1; /* the block's number */
+	settle();
 	assert_true(io->fault && admin->fault);
 	assert_int_equal(memory.by_kind[CO_WRITE], 0);
+}
+
+static void damaged_data_ends_an_admin_queue(void **state)
+{
+	host_send(admin, (struct nvme_sqe){NVME_KEEP_ALIVE}, data, BLOCK);
+	admin->in[admin->in_tail - 100] ^= 1;
+	settle();
+	assert_true(io->fault && admin->fault);
 }
 
 static void errors_keep_the_path_but_fencing_ends_it(void **state)
@@ -188,18 +117,167 @@ static void a_queue_joins_only_a_controller_of_its_client(void **state)
 	assert_string_equal(queues[3].fault, "its keep-alive timeout must be 1 to 300 s");
 }
 
-static void a_new_size_is_announced_before_the_path_is(void **state)
+static void enable_events(struct nvme_queue *q)
 {
-	const struct nvme_sqe event = {NVME_ASYNC_EVENT};
-
-	execute(admin,
+	execute(q,
 		(struct nvme_sqe){NVME_SET_FEATURES, .dw10 = 0x0b,
 				  .dw11 = NVME_EVENT_ANA | NVME_EVENT_NAMESPACE},
 		0);
+}
+
+/* The log page that it names; 0 = the request waits. */
+static uint64_t request_event(struct nvme_queue *q)
+{
+	const struct host_reply *r = execute(q, (struct nvme_sqe){NVME_ASYNC_EVENT}, 0);
+
+	return r->status == HOST_NO_REPLY ? 0 : r->result >> 16;
+}
+
+/* Sends keep-alives, and returns the seconds until the event that was requested; 0 = none came. */
+static unsigned await_event(struct nvme_queue *q)
+{
+	for (unsigned seconds = 1; seconds <= 200; seconds++) {
+		memory.now_ns += NS_S;
+		if (q != admin)
+			execute(admin, (struct nvme_sqe){NVME_KEEP_ALIVE}, 0);
+		assert_int_equal(execute(q, (struct nvme_sqe){NVME_KEEP_ALIVE}, 0)->status, 0);
+		if (host_receive(q)->status != HOST_NO_REPLY)
+			return seconds;
+	}
+	return 0;
+}
+
+static void a_new_size_is_announced_before_the_path_is_and_repeated(void **state)
+{
+	enable_events(admin);
 	blk.cfg.size += BLOCK;
-	assert_int_equal(execute(admin, event, 0)->result >> 16, NVME_LOG_CHANGED_NAMESPACES);
-	assert_int_equal(execute(admin, event, 0)->result >> 16, NVME_LOG_ANA);
-	assert_int_equal(execute(admin, event, 0)->status, HOST_NO_REPLY);
+	assert_int_equal(request_event(admin), NVME_LOG_CHANGED_NAMESPACES);
+	assert_int_equal(request_event(admin), NVME_LOG_ANA);
+	for (unsigned seconds = 2; seconds <= 128; seconds *= 2) {
+		assert_int_equal(request_event(admin), 0);
+		assert_int_equal(await_event(admin), seconds <= 64 ? seconds : 0);
+	}
+}
+
+static void a_path_that_becomes_active_is_scanned_once_more(void **state)
+{
+	assert_int_equal(request_event(admin), 0);
+	enable_events(admin);
+	assert_int_equal(host_receive(admin)->result >> 16, NVME_LOG_ANA);
+	assert_int_equal(request_event(admin), NVME_LOG_CHANGED_NAMESPACES);
+	assert_int_equal(request_event(admin), 0);
+	assert_int_equal(await_event(admin), 0);
+}
+
+static void a_standby_withholds_a_size_that_may_be_old(void **state)
+{
+	const struct nvme_sqe identify = {NVME_IDENTIFY, .nsid = 1, .sgl_len = NVME_PAGE_BYTES};
+	struct nvme_queue *standby = queues + 2;
+
+	connect_client(standby, "web", 2);
+	enable_events(standby);
+	doubts_size = true;
+	assert_int_equal(execute(standby, identify, 0)->status, NVME_INTERRUPTED);
+	assert_int_equal(nvme_get(execute(admin, identify, 0)->data, 8), SIZE / BLOCK);
+	assert_int_equal(request_event(standby), 0);
+	assert_int_equal(await_event(standby), 0);
+	doubts_size = false;
+	assert_int_equal(await_event(standby), 1);
+	assert_int_equal(nvme_get(execute(standby, identify, 0)->data, 8), SIZE / BLOCK);
+	blk.cfg.size += BLOCK;
+	assert_int_equal(request_event(standby), NVME_LOG_CHANGED_NAMESPACES);
+	assert_int_equal(request_event(standby), 0);
+	assert_int_equal(await_event(standby), 0);
+}
+
+static void a_timeout_is_reported_also_for_a_standby(void **state)
+{
+	connect_client(queues + 2, "web", 2);
+	assert_true(reports == 1 && !expiries);
+	memory.now_ns += KEEP_ALIVE_MS * NS_MS;
+	settle();
+	assert_true(reports == 3 && expiries == 2);
+}
+
+static void a_disconnect_is_no_timeout(void **state)
+{
+	connect_client(queues + 2, "web", 2);
+	nvme_queue_fail(queues + 2, NVME_DISCONNECTED);
+	settle();
+	assert_int_equal(reports, 1);
+	nvme_queue_fail(admin, NVME_DISCONNECTED);
+	settle();
+	assert_true(reports == 2 && !expiries);
+}
+
+static void attach_as(struct nvme_queue *q, const char *nqn, uint16_t controller)
+{
+	struct nvme_greeting g = {0};
+
+	host_initialize(q, 0);
+	host_connect(q, "nqn.host", nqn, controller, KEEP_ALIVE_MS);
+	nvme_greeting_run(&g, q);
+	nvme_greeting_admit(&g, q, 2, NULL, NULL);
+	host_receive(q);
+	nvme_queue_attach(&subsystem, q, &g, "web", false);
+}
+
+static void a_controller_keeps_the_nqn_that_it_was_asked_for(void **state)
+{
+	const struct nvme_sqe identify = {NVME_IDENTIFY, .sgl_len = NVME_PAGE_BYTES, .dw10 = 1};
+	const char *nqn = NVME_UUID_NQN HOST_UUID ":g7:m2-ab";
+	const struct host_reply *r = execute(admin, identify, 0);
+
+	assert_memory_equal(r->data + 24, "xbd     ", 8);
+	attach_as(queues + 2, NVME_UUID_NQN "02000000-0000-0000-0000-000000000000", 0);
+	assert_string_equal(queues[2].fault, "it asks for another subsystem");
+	attach_as(queues + 2, nqn, 0);
+	r = execute(queues + 2, identify, 0);
+	assert_memory_equal(r->data + 24, "xbd volume ", 11);
+	assert_string_equal((const char *)r->data + 768, nqn);
+	attach_as(queues + 3, NVME_UUID_NQN HOST_UUID ":g7:m1-ab", 2);
+	assert_non_null(queues[3].fault);
+	attach_as(queues + 3, nqn, 2);
+	assert_null(queues[3].fault);
+}
+
+static void a_client_has_a_bounded_number_of_controllers(void **state)
+{
+	struct nvme_queue *more = calloc(NVME_CLIENT_CONTROLLERS_MAX, sizeof(*more));
+	struct nvme_queue *last = more + NVME_CLIENT_CONTROLLERS_MAX - 1;
+
+	host_attach(&subsystem, more, "web", 1, KEEP_ALIVE_MS, 0);
+	assert_string_equal(more->fault, "its controller ID is in use");
+	host_attach(&subsystem, more, "web", 2, NVME_KEEP_ALIVE_MAX_MS + 1, 0);
+	assert_non_null(more->fault);
+	for (struct nvme_queue *q = more; q <= last; q++) {
+		host_attach(&subsystem, q, "web", (uint16_t)(2 + q - more), KEEP_ALIVE_MS, 0);
+		assert_int_equal(!q->fault, q != last);
+	}
+	for (struct nvme_queue *q = more; q <= last; q++) {
+		nvme_queue_fail(q, NVME_DISCONNECTED);
+		nvme_queue_detach(q);
+	}
+	free(more);
+}
+
+static void a_dead_controller_takes_no_io_queue(void **state)
+{
+	host_attach(&subsystem, queues + 2, "web", 2, KEEP_ALIVE_MS, 0);
+	nvme_controller_close(queues[2].controller, "revoked");
+	host_attach(&subsystem, queues + 3, "web", 2, HOST_IO_QUEUE, 0);
+	assert_non_null(queues[3].fault);
+}
+
+static void a_shutdown_or_reset_ends_the_path(void **state)
+{
+	struct nvme_sqe set = {NVME_FABRICS, .nsid = NVME_PROPERTY_SET, .dw11 = 0x14, .dw12 = 1};
+
+	assert_int_equal(execute(admin, set, 0)->status, NVME_SUCCESS);
+	assert_true(blk_has_path(&blk, BLK_PATH_ACTIVE));
+	set.dw12 = 0;
+	assert_int_equal(execute(admin, set, 0)->status, NVME_SUCCESS);
+	assert_true(io->fault && !admin->fault && !blk_has_path(&blk, BLK_PATH_ACTIVE));
 }
 
 static void the_shutdown_is_answered_after_the_io_queue_has_closed(void **state)
@@ -213,18 +291,26 @@ static void the_shutdown_is_answered_after_the_io_queue_has_closed(void **state)
 	assert_int_equal(execute(admin, set, 0)->status, NVME_SUCCESS);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(data_can_follow_an_r2t_in_pieces),
-		TEST(a_damaged_write_never_reaches_the_volume),
+		TEST(a_damaged_write_fails_alone),
+		TEST(a_damaged_header_ends_the_path),
+		TEST(damaged_data_ends_an_admin_queue),
 		TEST(errors_keep_the_path_but_fencing_ends_it),
 		TEST(a_full_queue_is_served_with_few_buffers),
 		TEST(a_successor_waits_for_the_last_write_of_a_dead_path),
 		TEST(a_queue_joins_only_a_controller_of_its_client),
-		TEST(a_new_size_is_announced_before_the_path_is),
+		TEST(a_new_size_is_announced_before_the_path_is_and_repeated),
+		TEST(a_path_that_becomes_active_is_scanned_once_more),
+		TEST(a_standby_withholds_a_size_that_may_be_old),
+		TEST(a_timeout_is_reported_also_for_a_standby),
+		TEST(a_disconnect_is_no_timeout),
+		TEST(a_controller_keeps_the_nqn_that_it_was_asked_for),
+		TEST(a_client_has_a_bounded_number_of_controllers),
+		TEST(a_dead_controller_takes_no_io_queue),
+		TEST(a_shutdown_or_reset_ends_the_path),
 		TEST(the_shutdown_is_answered_after_the_io_queue_has_closed),
 	};
 

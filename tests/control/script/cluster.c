@@ -79,8 +79,9 @@ const char *play_roster(struct statement *s)
 
 		for (char *list = format("%s", take_word(s)); list;)
 			json_array_append_new(nodes, json_string(strsep(&list, ",")));
-		json_array_append_new(json_object_get(roster, "hosts"),
-				      json_pack("{s:o}", "nodes", nodes));
+		json_array_append_new(
+			json_object_get(roster, "hosts"),
+			json_pack("{s:O, s:o}", "name", json_array_get(nodes, 0), "nodes", nodes));
 	}
 	metadata_put("roster", json_dumps(roster, JSON_COMPACT));
 	return SCRIPT_OK;

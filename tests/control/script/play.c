@@ -175,6 +175,9 @@ static bool play_line(const struct line *l)
 	if (!strncmp(word, "host", 4)) {
 		s.host += (unsigned)(word[4] - '1');
 		word = take_word(&s);
+	} else if (!strncmp(word, "node", 4) && word[4]) {
+		s.host = (unsigned)(word[4] - '1');
+		word = take_word(&s);
 	}
 	for (unsigned i = 0; i < COUNT(table); i++)
 		if (!strcmp(word, table[i].word)) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Nodes and exports that lack a feature, and reply as the releases without it do. */
+#include "control/query/portals.h"
 #include "volume/private.h"
 #include "seam.h"
 
@@ -38,6 +39,11 @@ REPLACE(struct store_room, store_find_room, struct store *st, uint32_t shard)
 		shard = XBD_SHARDS_MAX;
 	return (struct store_room){store_free_space(st) / XBD_BLOCK_SIZE,
 				   REAL(store_find_room)(st, shard).reserved};
+}
+
+REPLACE(bool, portals_know_generations, json_t *by_host)
+{
+	return !lacks("generations") && REAL(portals_know_generations)(by_host);
 }
 
 REPLACE(json_t *, volume_handle_book, void *ctx, const json_t *req)

@@ -45,6 +45,7 @@ static int choose_standbys(struct cluster *cl, const struct meta_volume *v,
 		json_auto_t *portals = NULL;
 		const char *host;
 		json_t *report;
+		bool is_replica_missing = false; /* its portal may be just starting */
 
 		out->n = 0;
 		err = portals_load(cl, &portals);
@@ -53,18 +54,21 @@ static int choose_standbys(struct cluster *cl, const struct meta_volume *v,
 				&nodes,
 				v->shards->member[(i + v->uuid.b[0]) % XBD_REPLICAS_MAX].node);
 
-			if (n)
-				add_standby(out, portals, name_host(&roster, n));
+			if (!n)
+				continue;
+			add_standby(out, portals, name_host(&roster, n));
+			is_replica_missing |= hosts_find_node(&roster, n) &&
+					      !json_object_get(portals, name_host(&roster, n));
 		}
 		json_object_foreach(portals, host, report)
 		{
 			add_standby(out, portals, host);
 		}
-		if (out->n == min_u64(STANDBYS, roster.n ?: STANDBYS))
+		if (out->n == min_u64(STANDBYS, roster.n ?: STANDBYS) && !is_replica_missing)
 			return err;
 		err = err ?: cluster_wait(cl, &d);
 	}
-	if (err == -ETIMEDOUT && out->n && out->n < roster.n)
+	if (err == -ETIMEDOUT && out->n && out->n < min_u64(STANDBYS, roster.n))
 		cluster_note(cl,
 			     "warning: only %u of %zu hosts take clients, so volume %s gets too "
 			     "few paths: "

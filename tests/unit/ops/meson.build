@@ -5,3 +5,5 @@ test('mirror-catalog', executable('test_catalog', 'mirror/test_catalog.c', inclu
     dependencies: [ops, dep_cmocka]), suite: 'unit')
 test('backup-rules', executable('test_backups', 'test_backups.c', include_directories: inc,
     dependencies: [ops, dep_cmocka]), suite: 'unit')
+test('client-record', executable('test_client_record', 'test_client_record.c', include_directories: inc,
+    dependencies: [ops, dep_cmocka]), suite: 'unit')

@@ -5,3 +5,5 @@ foreach name : ['commands', 'subsystem']
     test('nvme-' + name, executable('test_nvme_' + name, 'test_' + name + '.c', dependencies: [nvme_host, dep_cmocka]),
         suite: 'unit')
 endforeach
+test('nvme-server', executable('test_nvme_server', 'test_server.c', dependencies: [nvme, nvme_host, dep_cmocka]),
+    suite: 'unit')

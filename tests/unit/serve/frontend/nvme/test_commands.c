@@ -83,7 +83,73 @@ static void invalid_commands_change_nothing(void **state)
 	assert_int_equal(memory.by_kind[CO_TRIM], 1);
 	sqe = transfer(NVME_WRITE_ZEROES, 0, 2 * NVME_TRANSFER_MAX);
 	sqe.sgl_len = 0;
-	assert_int_equal(execute(io, sqe, 0)->status, NVME_SUCCESS);
+	for (unsigned i = 0; i <= NVME_QUEUE_DEPTH; i++) /* slots are used again */
+		assert_int_equal(execute(io, sqe, 0)->status, NVME_SUCCESS);
+}
+
+static void a_command_waits_until_it_is_whole(void **state)
+{
+	uint8_t last;
+
+	host_send(io, transfer(NVME_WRITE, 0, BLOCK), data, BLOCK);
+	last = io->in[--io->in_tail];
+	settle();
+	assert_int_equal(host_receive(io)->status, HOST_NO_REPLY);
+	host_feed(io, &last, 1);
+	settle();
+	assert_int_equal(host_receive(io)->status, NVME_SUCCESS);
+}
+
+/* The waiting write's data is still in the input. */
+static void a_write_that_waits_for_a_buffer_keeps_its_data(void **state)
+{
+	uint32_t n = 0;
+
+	for (; !io->is_stalled; n++) {
+		data[0] = (uint8_t)n;
+		host_send(io, transfer(NVME_WRITE, n * 32, sizeof(data)), data, sizeof(data));
+		run_queues();
+	}
+	assert_int_equal(host_feed(io, data, sizeof(data)), 0);
+	settle();
+	for (uint32_t i = 0; i < n; i++) {
+		assert_int_equal(host_receive(io)->status, NVME_SUCCESS);
+		assert_int_equal(memory.data[i * sizeof(data)], i);
+	}
+}
+
+static void a_read_waits_for_both_of_its_parts(void **state)
+{
+	const uint32_t first = CO_CHUNK / BLOCK - 1;
+	const struct host_reply *r;
+
+	execute(io, transfer(NVME_WRITE, first, 2 * BLOCK), 2 * BLOCK);
+	host_send(io, transfer(NVME_READ, first, 2 * BLOCK), NULL, 0);
+	for (int parts = 0; parts < 2; parts++) {
+		run_queues();
+		run_queues();
+		assert_int_equal(memory_run(&memory, 1), 1);
+	}
+	settle();
+	r = host_receive(io);
+	assert_true(!r->status && r->len == 2 * BLOCK);
+	assert_memory_equal(r->data, data, 2 * BLOCK);
+}
+
+static void a_host_that_does_not_read_gets_no_more_output(void **state)
+{
+	execute(admin,
+		(struct nvme_sqe){NVME_SET_FEATURES, .dw10 = 0x0b, .dw11 = NVME_EVENT_NAMESPACE},
+		0);
+	execute(admin, (struct nvme_sqe){NVME_ASYNC_EVENT}, 0);
+	host_send(io, transfer(NVME_WRITE, 0, BLOCK), NULL, 0);
+	admin->out_tail = io->out_tail = NVME_BUFFER_BYTES - 1;
+	blk.cfg.size += BLOCK;
+	settle();
+	admin->out_tail = io->out_tail = 0;
+	settle();
+	assert_int_equal(host_receive(io)->requested, BLOCK);
+	assert_int_equal(host_receive(admin)->result >> 16, NVME_LOG_CHANGED_NAMESPACES);
 }
 
 static void a_read_that_fails_returns_no_data(void **state)
@@ -250,10 +316,14 @@ static void pages_have_the_requested_part(void **state)
 	assert_int_equal(nvme_get(read_log(NVME_LOG_ANA, 4, 48)->data, 4), 1);
 	assert_int_equal(nvme_get(read_log(NVME_LOG_ANA | 1 << 8, 4, 48)->data, 4), 0);
 	assert_int_equal(nvme_get(read_log(NVME_LOG_ANA, 4, 56)->data, 4), 0);
+	nvme_log_add(&(struct nvme_log){.len = 4, .data = data}, 8, "later", 5);
+	assert_int_equal(data[8], 9);
 	assert_int_equal(read_log(NVME_LOG_ANA, 2 * NVME_TRANSFER_MAX, 0)->status,
 			 NVME_INVALID_SGL_LENGTH);
 	r = read_log(0x7f, 4, 0);
 	assert_true(r->status == NVME_INVALID_LOG_PAGE && !r->len);
+	assert_int_equal(read_log(NVME_LOG_ERRORS, 128, 0)->data[4],
+			 0); /* it has the number of an Identify */
 	r = execute(admin, identify, 0);
 	assert_int_equal(r->data[33] & 7, 0); /* parts of a block keep their data after a discard */
 	assert_int_equal(r->data[260], 0);    /* the controller's page has a 3 there */
@@ -295,6 +365,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(addresses_have_64_bits),
 		TEST(invalid_commands_change_nothing),
+		TEST(a_command_waits_until_it_is_whole),
+		TEST(a_write_that_waits_for_a_buffer_keeps_its_data),
+		TEST(a_read_waits_for_both_of_its_parts),
+		TEST(a_host_that_does_not_read_gets_no_more_output),
 		TEST(a_read_that_fails_returns_no_data),
 		TEST(data_must_match_its_r2t),
 		TEST(writes_get_one_r2t_at_a_time_and_a_queue_is_bounded),

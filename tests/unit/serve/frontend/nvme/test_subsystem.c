@@ -199,6 +199,34 @@ static void a_timeout_is_reported_also_for_a_standby(void **state)
 	assert_true(reports == 3 && expiries == 2);
 }
 
+static void requests_keep_a_path_alive(void **state)
+{
+	for (int i = 0; i < 3; i++) {
+		memory.now_ns += (KEEP_ALIVE_MS - 1) * NS_MS;
+		assert_int_equal(execute(io, transfer(NVME_READ, 0, BLOCK), 0)->status,
+				 NVME_SUCCESS);
+	}
+}
+
+/* It gets no buffer before its client has gone, and must not run afterwards. */
+static void a_dead_paths_write_that_waits_is_dropped(void **state)
+{
+	uint64_t issued;
+
+	while (!io->is_stalled) {
+		host_send(io, transfer(NVME_WRITE, 0, sizeof(data)), data, sizeof(data));
+		run_queues();
+	}
+	run_queues();
+	issued = memory.by_kind[CO_WRITE];
+	nvme_queue_fail(admin, NVME_DISCONNECTED);
+	for (int round = 0; round < 4; round++)
+		run_queues();
+	assert_false(list_is_empty(&subsystem.controllers));
+	settle();
+	assert_true(list_is_empty(&subsystem.controllers) && memory.by_kind[CO_WRITE] == issued);
+}
+
 static void a_disconnect_is_no_timeout(void **state)
 {
 	connect_client(queues + 2, "web", 2);
@@ -306,6 +334,8 @@ int main(void)
 		TEST(a_path_that_becomes_active_is_scanned_once_more),
 		TEST(a_standby_withholds_a_size_that_may_be_old),
 		TEST(a_timeout_is_reported_also_for_a_standby),
+		TEST(requests_keep_a_path_alive),
+		TEST(a_dead_paths_write_that_waits_is_dropped),
 		TEST(a_disconnect_is_no_timeout),
 		TEST(a_controller_keeps_the_nqn_that_it_was_asked_for),
 		TEST(a_client_has_a_bounded_number_of_controllers),

@@ -229,6 +229,20 @@ static void a_machine_that_waits_is_refused_with_the_cause(void **state)
 	expect_refusal(false, "revoked");
 }
 
+static void a_removal_ends_the_visits_of_a_client(void **state)
+{
+	log_in(SUBSYSTEM ":m1-a");
+	json_object_set_new(web_entry(), "machine", json_string("1-a"));
+	json_array_clear(json_object_get(publications_record(publications), "clients"));
+	expect_refusal(false, "revoked");
+	json_decref(publications);
+	publications = make_publications();
+	log_in(NVME_DISCOVERY_NQN);
+	json_array_clear(json_object_get(publications_record(publications), "clients"));
+	run_visit();
+	assert_non_null(strstr(visit.queue.fault, "revoked"));
+}
+
 static void a_host_that_is_no_standby_admits_nobody(void **state)
 {
 	json_object_set_new(volume_entry(), "rank", json_integer(-1));
@@ -455,6 +469,7 @@ int main(void)
 		TEST(a_machine_that_waits_is_refused_with_the_cause),
 		TEST(a_host_that_is_no_standby_admits_nobody),
 		TEST(a_rekey_ends_a_discovery),
+		TEST(a_removal_ends_the_visits_of_a_client),
 		TEST(a_malformed_connect_is_refused),
 		TEST(a_malformed_authentication_is_refused),
 		TEST(authentication_commands_are_checked),

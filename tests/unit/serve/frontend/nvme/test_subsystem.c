@@ -47,6 +47,29 @@ static void a_damaged_header_ends_the_path(void **state)
 	assert_int_equal(memory.by_kind[CO_WRITE], 0);
 }
 
+static void a_malformed_pdu_and_all_after_it_are_ignored(void **state)
+{
+	static const struct nvme_pdu wrong[] = {{NVME_PDU_COMMAND, 0, 8, 0, 8},
+						{NVME_PDU_COMMAND, 0, 72, 8, 80},
+						{NVME_PDU_H2C_TERM, 0, 8, 0, 8}};
+	static struct nvme_queue q;
+	struct nvme_input in;
+
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
+		uint8_t bytes[80] = {0};
+
+		host_initialize(&q, 0);
+		assert_false(nvme_queue_take(&q, &in) || q.fault);
+		host_feed(&q, memcpy(bytes, &wrong[i], sizeof(*wrong)), wrong[i].len);
+		assert_true(!nvme_queue_take(&q, &in) && q.fault);
+		assert_int_equal(host_feed(&q, bytes, 1), 0);
+	}
+	host_initialize(&q, 0);
+	host_send(&q, transfer(NVME_WRITE, 0, BLOCK), data, BLOCK);
+	nvme_queue_fail(&q, "it was revoked");
+	assert_false(nvme_queue_take(&q, &in));
+}
+
 static void damaged_data_ends_an_admin_queue(void **state)
 {
 	host_send(admin, (struct nvme_sqe){NVME_KEEP_ALIVE}, data, BLOCK);
@@ -325,6 +348,7 @@ int main(void)
 		TEST(data_can_follow_an_r2t_in_pieces),
 		TEST(a_damaged_write_fails_alone),
 		TEST(a_damaged_header_ends_the_path),
+		TEST(a_malformed_pdu_and_all_after_it_are_ignored),
 		TEST(damaged_data_ends_an_admin_queue),
 		TEST(errors_keep_the_path_but_fencing_ends_it),
 		TEST(a_full_queue_is_served_with_few_buffers),

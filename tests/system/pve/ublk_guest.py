@@ -17,8 +17,8 @@ CACHE_MODES = {
     "": ({"direct": True}, "on"),
     "none": ({"direct": True}, "on"),
     "directsync": ({"direct": True}, "off"),
-    "writethrough": ({}, "off"),
-    "writeback": ({}, "on"),
+    "writethrough": ({"direct": False}, "off"),
+    "writeback": ({"direct": False}, "on"),
     "unsafe": ({"no-flush": True}, "on"),
 }
 other_socket, *ssh = sys.argv[1:]
@@ -56,7 +56,7 @@ class ServerGuest(Counter):
     def __init__(self, *options, mode=""):
         drives = f"scsi0: tank:{DISK}{mode and ',cache='}{mode}\nefidisk0: tank:{EFI_DISK}"
         server.run("sh", "-c", 'echo "$0" >/etc/pve/nodes/host1/qemu-server/100.conf', drives)
-        is_direct = "direct" in CACHE_MODES[mode][0]
+        is_direct = CACHE_MODES[mode][0].get("direct", False)
         task = Task(server)
         for disk in DISK, EFI_DISK:
             task.call("activate_volume", disk, None, {}, {"plugin-may-deactivate-volume": 1})
@@ -133,4 +133,11 @@ for number, mode in enumerate(list(CACHE_MODES)[1:], 1):
                     f"nbd+unix:///?socket={other_socket.replace(DISK, EFI_DISK)}"], check=True)
     print(f"cache={mode}: it has left and come back", flush=True)
 wait_until(lambda: not has_device(), "the device stays")
+
+server.run("sh", "-c", 'echo "scsi0: tank:$0" >/etc/pve/nodes/host1/qemu-server/100.conf', DISK)
+for patterns, driver in (('"a|.*|", "r|^/dev/xbd/|"', "nbd"), ('"r|^/dev/xbd/|", "a|.*|"', "nbd"), ('"r|^/dev/xbd/other|"', "nbd"),
+                         ('"a|^/dev/sda|", "r|.*|"', "host_device")):
+    server.run("sh", "-c", 'sed -i "1c devices { filter = [$0] }" /etc/lvm/lvm.conf', patterns)
+    expect(server.call("qemu_blockdev_options", DISK, "10.0", {"hints": {}})["driver"], driver, f"with LVM's filter {patterns}")
+server.call("deactivate_volume", DISK)
 server.call("free_image", DISK)

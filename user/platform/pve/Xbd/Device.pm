@@ -55,7 +55,8 @@ my sub list_names ($source) {
 }
 
 sub is_mapped ($source) {
-    return !!list_names($source);
+    my @names = list_names($source);
+    return !!@names;
 }
 
 sub is_for_guest ($source) {
@@ -94,17 +95,28 @@ my sub await_udev ($device) {
     return $device;
 }
 
-# The host would activate a guest's volume groups. The package adds this filter unless LVM has one already.
-my sub is_hidden_from_lvm () {
-    return !-x $LVMCONFIG || grep { m{"r.\^?/dev/xbd/} } program($LVMCONFIG, '--typeconfig', 'full', 'devices');
+# "a", "r" or '': the first pattern that matches decides.
+my sub apply_filter ($filter, $path) {
+    local $@;
+    my $rule = first { my $pattern = substr($_, 2, -1); eval { $path =~ /$pattern/ } } $filter =~ /"([ar][^"]{2,})"/g;
+    return substr($rule // '', 0, 1);
+}
+
+# The host would activate a guest's volume groups. LVM takes a device if its filter accepts one of the device's names.
+my sub is_hidden_from_lvm ($volume) {
+    return 1 if !-x $LVMCONFIG;
+    return any {
+        my $filter = $_;
+        apply_filter($filter, link_path($volume)) eq 'r' && !any { apply_filter($filter, $_) eq 'a' } '/dev/ublkb0', '/dev/block/259:0';
+    } grep { /\A\s*(?:global_)?filter=/ } program($LVMCONFIG, '--typeconfig', 'full', 'devices');
 }
 
 # A ublk device for a VM, or undef.
 sub map_for_guest ($volume) {
-    return undef if !is_hidden_from_lvm();
+    return undef if !is_hidden_from_lvm($volume);
     my $device = eval { xbd('map', $volume, '--guest', '--sector-size', 512) };
     warn "$volume uses NBD: $@" if !$device && $Xbd::Command::error_code ne 'UNSAFE' && -e '/dev/ublk-control';
-    return $device && untaint($device->{device});
+    return $device && await_udev(untaint($device->{device}));
 }
 
 # With NBD, because ublk devices cannot grow on the kernels of Proxmox VE 8 and 9.0.

@@ -35,7 +35,7 @@ web() {
 set_up() {
 	net_add_host 8
 	base=$("$tree/tests/vm/get" "client-$1") || exit $?
-	vm_prepare "$1" nvme-tcp dm_mod xfs tls hmac sha256 gcm ctr ghash drbg jitterentropy_rng
+	vm_prepare "$1" nvme-tcp dm_mod loop xfs tls hmac sha256 gcm ctr ghash drbg jitterentropy_rng
 	rm "$root"/root/*.deb "$root/etc/systemd/system/timers.target"
 	rm -f "$root"/etc/systemd/system/timers.target.wants/*
 	echo web1 >"$root/etc/hostname"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=sh disable=SC2154 # the variables precede this text
-# Usage: sh SCRIPT [install|connect|stop|remove [UUID]]. A timer runs "connect", which adds missing
-# paths, and the shutdown runs "stop".
+# Usage: sh SCRIPT [install|connect|watch|stop|remove [UUID]]. A timer runs "connect", which adds
+# missing paths, and the shutdown runs "watch" and "stop".
 set -eu
 base=/etc/nvme/xbd/$cluster
 unit=xbd-nvme-$cluster
@@ -163,7 +163,7 @@ prune_paths() {
 	controllers=$(list_controllers "$1")
 	for controller in $controllers; do
 		! ls -d "$controller"/nvme*n1 >/dev/null 2>&1 || cat "$controller/state"
-	done | grep -qx live || return 0
+	done | grep -x live >/dev/null || return 0
 	for controller in $controllers; do
 		grep -qx live "$controller/state" || echo "$paths" | grep -qx "$1 .* $(address_of "$controller")" ||
 			delete_controller "$controller"
@@ -182,7 +182,18 @@ rescan_paths() {
 	done
 }
 
+# The boot may have given up the mounts of a disk that was late.
+mount_late_disks() {
+	late=$(cat "$state.late" 2>/dev/null) || return 0
+	for uuid in $late; do
+		[ -e "/dev/disk/by-id/nvme-uuid.$uuid" ] || continue
+		sed -i "/$uuid/d" "$state.late"
+		systemctl --no-block start remote-fs.target || :
+	done
+}
+
 connect() {
+	mount_late_disks
 	modprobe nvme-tcp
 	paths=$(discover)
 	[ -n "$paths" ] || return 0
@@ -199,10 +210,7 @@ connect() {
 	done
 	known=$(echo "$paths" | cut -d ' ' -f 3 | sort -u)
 	[ "$known" = "$(cat "$base.known" 2>/dev/null)" ] || echo "$known" >"$base.known"
-	# The boot may have given up its mounts, if the servers were late.
-	if [ "$action$is_first" = connectyes ] && [ -e "$state.machine" ] && has_systemd; then
-		systemctl --no-block start remote-fs.target || :
-	fi
+	[ "$action$is_first" != connectyes ] || ! has_systemd || echo "$uuids" >"$state.late"
 }
 
 # Prints the directories in sysfs with this pattern whose device, or they themselves, are xbd's.
@@ -225,16 +233,35 @@ list_users() {
 		sed -n "s|^$(stat -c %d "$1") /proc/\([0-9]*\)/.*|\1|p" | sort -u
 }
 
-unmount() {
-	target=$(findmnt -nf -o TARGET -S "$1") || return 0
+# Prints the processes that have the device $1 mounted.
+list_mounters() { grep -ls " - [^ ]* $1 " /proc/[0-9]*/mountinfo | cut -d / -f 3; }
+
+# end_processes COMMAND...: those that it prints, until there are none.
+end_processes() {
 	for signal in TERM $(seq 30 | sed 's/.*/0/') KILL 0; do
-		! umount -AR "$1" 2>/dev/null || return 0
-		users=$(list_users "$target")
-		[ -n "$users" ] || break
+		users=$("$@")
+		[ -n "$users" ] || return 0
 		echo "$users" | xargs kill -s "$signal" 2>/dev/null || :
 		sleep 1
 	done
-	umount -AR "$1" || mount -o remount,ro "$target" || sync -f "$target"
+}
+
+release_loop_devices() {
+	losetup -nO NAME,BACK-MAJ:MIN | awk -v id="$(mountpoint -d "$1")" '$2 == id { print $1 }' |
+		while read -r loop; do
+			release_disk "$loop"
+			losetup -d "$loop" 2>/dev/null || :
+		done
+}
+
+unmount() {
+	if target=$(findmnt -nf -o TARGET -S "$1") && ! umount -AR "$1" 2>/dev/null; then
+		end_processes list_users "$target"
+		release_loop_devices "$target"
+		umount -AR "$1" || mount -o remount,ro "$target" || sync -f "$target"
+	fi
+	# A container that no unit stops has a mount of its own.
+	findmnt -S "$1" >/dev/null || end_processes list_mounters "$1"
 }
 
 # From the top of its stack.
@@ -252,6 +279,27 @@ release_disk() {
 
 count_requests() { cat /sys/block/nvme*c*n1/stat 2>/dev/null | awk '{ n += $1 + $5 } END { print n }'; }
 
+list_disks() { list_xbd /sys/block/nvme*/device/model | grep -v 'c[0-9]*n1$' || :; }
+
+# The services and mounts of a disk that hangs would each take their own timeouts before "stop" runs.
+watch() {
+	for disk in $(list_disks); do
+		subsystem=$(cat "$disk/device/subsysnqn")
+		while [ -e "$disk" ]; do
+			{
+				sleep 60
+				echo "xbd: ${disk##*/} has not responded for a minute; its unwritten data is lost" >&2
+				disconnect "${subsystem#"$prefix"}"
+			} &
+			dd if="/dev/${disk##*/}" of=/dev/null bs=4096 count=1 iflag=direct 2>/dev/null || :
+			[ -e "$disk" ] || break
+			kill $!
+			sleep 5
+		done &
+	done
+	wait
+}
+
 # A disk that is still connected when the network stops would block the shutdown forever. This takes
 # the disks of all xbd clusters, because their portals may be unreachable.
 stop() {
@@ -259,7 +307,7 @@ stop() {
 	await_other_units
 	rm -f "$state.released"
 	{
-		for disk in $(list_xbd /sys/block/nvme*/device/model | grep -v 'c[0-9]*n1$'); do
+		for disk in $(list_disks); do
 			release_disk "/dev/${disk##*/}" &
 		done
 		wait
@@ -288,6 +336,7 @@ write_units() {
 		Type=oneshot
 		ExecStart=/bin/sh $base.sh connect
 		LogLevelMax=notice
+		SyslogLevel=warning
 	END
 	cat >"$units/$unit.timer" <<-END
 		[Unit]
@@ -317,8 +366,19 @@ write_units() {
 		[Install]
 		WantedBy=multi-user.target
 	END
-	chmod 644 "$units/$unit.service" "$units/$unit.timer" "$units/$unit-stop.service"
-	systemctl --quiet enable "$unit.timer" "$unit-stop.service"
+	cat >"$units/$unit-watch.service" <<-END
+		[Unit]
+		Description=Give up unreachable volumes of xbd cluster $cluster at shutdown
+		DefaultDependencies=no
+
+		[Service]
+		ExecStart=/bin/sh $base.sh watch
+
+		[Install]
+		WantedBy=shutdown.target
+	END
+	chmod 644 "$units/$unit"[.-]*
+	systemctl --quiet enable "$unit.timer" "$unit-stop.service" "$unit-watch.service"
 	systemctl --no-block start "$unit.timer" "$unit-stop.service"
 }
 
@@ -371,12 +431,12 @@ remove() {
 		disconnect "$1"
 		return
 	fi
-	! has_systemd || systemctl --quiet disable --now "$unit.timer" "$unit-stop.service" || :
+	! has_systemd || systemctl --quiet disable --now "$unit.timer" "$unit-stop.service" "$unit-watch.service" || :
 	for uuid in $(printf %s "$volumes" | cut -d ' ' -f 2) $(discover 2>/dev/null | cut -d ' ' -f 1); do
 		disconnect "$uuid"
 	done
 	find /run -maxdepth 1 -name "$unit.*" ! -name '*.lock' -delete
-	rm -f "$base".* "$units/$unit".* "$units/$unit-stop.service"
+	rm -f "$base".* "$units/$unit"[.-]*
 }
 
 [ "$0" != "$base.new" ] || trap 'rm -f "$base.new"' EXIT
@@ -386,7 +446,7 @@ install | connect | remove)
 	exec 9>"$state.lock"
 	flock 9
 	;;
-stop) ;;
+watch | stop) ;;
 *) fail "usage: sh SCRIPT [install|connect|remove [UUID]]" ;;
 esac
 shift

@@ -13,6 +13,7 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
                       cache     ... with a write cache
                       down      ... with the daemon of node 3 killed
                       pair      ... on two servers and a witness
+                      remote    ... with the service on a fourth host, which has no replica
                       nbd, vhost
                       write-4k-qd1, read-4k-qd1, write-4k-qd4, write-4k-qd32, read-4k-qd32        random
                       write-128k-qd1, write-128k-qd8, read-128k-qd8, write-1m-qd1, read-1m-qd1    sequential
@@ -23,7 +24,7 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
   --seconds S       duration of each run (default: 2, with --offloads 0.1)
   --against COMMIT  also measure that commit, or an optimized build directory, in paired rounds (may be repeated).
                     Without an export service it runs `xbd export`: as a worker if it can, else one for each volume
-  --peer ceph       also measure Ceph RBD, in the NBD rows except pair and light. It has three OSDs on the same hosts,
+  --peer ceph       also measure Ceph RBD, in all rows except pair, remote and light. It has three OSDs on the same hosts,
                     links and disks, and fio uses librbd. Needs the packages ceph-mon, ceph-osd and ceph-common
   --vitastor DIR    also measure Vitastor in those rows, except cache and down, in the same way. Its programs and its
                     engine for the installed fio are below DIR. Needs the packages etcd-server and etcd-client
@@ -35,9 +36,10 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
   --json            print JSON instead of a table
 
 The export service runs on the host of node 1. It starts with one worker, and may add others under load. An idle
-connection keeps each volume open. fio is the NBD client; a built-in client serves vhost-user, the light load and
---offloads. The rows of 16 volumes have the same load on one raw device as their limit, without replicas or links. The
-row `neighbor` is also measured with an export per volume; its costs include those of the other volume's writes.
+connection keeps each volume open. fio is the client, for vhost-user with an engine that is built against its
+source (scripts/fio-source). A built-in client serves the light load and --offloads. The `floor` is the same front end
+on raw disks, without nodes, links or checksums: a read takes one disk, and a write two of three. The rows of 16 volumes
+also have their load on one raw device. The row `neighbor` is also measured with an export per volume; its costs include those of the other volume's writes.
 
 Figures are medians of the rounds, with the spread of rate and p99. Per request, a row has:
 the CPU time of the machine, including the client and its start; the sleeps of all threads of the service, and of one
@@ -62,13 +64,14 @@ import host_offloads
 import host_vitastor
 from bench_lab import BUILD, TREE, Lab, Options, Row, Summary, machine_text, run, summary
 from compare_bench import build_commit, paired_ratios
-from host_lab import Layout, Peer, RawDevice, Servers, Xbd, start_lab
+from host_lab import Floor, Layout, Peer, RawDevice, Servers, Xbd, start_lab
 from host_load import Load
 from links_bench import PROFILES
 
 LAYOUTS = {"many": Layout(volumes=16), "1g": Layout(volumes=16, links="1g"),
            "neighbor": Layout(volumes=2, neighbor=Load("randwrite", 4, 256)),
-           "one": Layout(), "cache": Layout(write_cache="on"), "down": Layout(has_dead_node=True), "pair": Layout(is_pair=True)}
+           "one": Layout(), "cache": Layout(write_cache="on"), "down": Layout(has_dead_node=True), "pair": Layout(is_pair=True),
+           "remote": Layout(is_remote=True)}
 FRONT_ENDS = ("nbd", "vhost")
 WORKLOADS = {
     "write-4k-qd1": Load("randwrite", 4, 1), "read-4k-qd1": Load("randread", 4, 1),
@@ -84,9 +87,11 @@ ROWS = [f"{prefix}/{workload}" for prefix, workloads in {
     "1g/nbd": "write-128k-qd1",
     "1g/vhost": "write-128k-qd1",
     "neighbor/nbd": "read-4k-qd1",
-    "one/nbd": "write-4k-qd1 write-4k-qd32 read-4k-qd32 write-128k-qd8 read-128k-qd8",
-    "one/vhost": "write-4k-qd1 write-4k-qd32 read-4k-qd32",
+    "one/nbd": "write-4k-qd1 read-4k-qd1 write-4k-qd32 read-4k-qd32 write-128k-qd8 read-128k-qd8",
+    "one/vhost": "write-4k-qd1 read-4k-qd1 write-4k-qd32 read-4k-qd32 write-128k-qd8 read-128k-qd8",
     "cache/nbd": "write-4k-qd1 write-4k-qd32",
+    "cache/vhost": "write-4k-qd1",
+    "remote/nbd": "write-4k-qd1 read-4k-qd1",
     "down/nbd": "write-4k-qd1 write-4k-qd32",
     "pair/nbd": "write-4k-qd1 write-4k-qd32",
 }.items() for workload in workloads.split()]
@@ -158,9 +163,10 @@ def measure_layout(options: argparse.Namespace, layout: Layout, rows: list[str],
     systems: list[Servers] = [start_xbd(options, layout, label, build) for label, build in builds.items()]
     if layout.neighbor:
         systems.append(start_xbd(options, layout._replace(is_apart=True), "an export per volume"))
-    elif layout.volumes > 1:
-        systems.append(RawDevice(layout, systems[0].backing))
-    if any(Peer.has_row(*parse_row(row)) for row in rows):
+    elif not (layout.is_pair or layout.has_dead_node or layout.is_remote):
+        raw = RawDevice(layout, systems[0].backing)
+        systems += [Floor(layout, *choose_links(options, layout), raw.all_devices)] + [raw] * (layout.volumes > 1)
+    if not layout.is_remote and any(Peer.has_row(*parse_row(row)) for row in rows):
         lab = (layout, *choose_links(options, layout), systems[0].backing)
         if options.peer and not layout.is_pair:
             systems.append(host_ceph.Ceph(*lab))
@@ -269,7 +275,7 @@ def main(arguments: list[str]) -> None:
     if options.vitastor:
         host_vitastor.find_programs(options.vitastor)
     if "XBD_BUILD" not in os.environ:
-        run(os.path.join(TREE, "scripts", "build"), "user/cmd/xbd", "user/cmd/xbdd")
+        run(os.path.join(TREE, "scripts", "build"), "user/cmd/xbd", "user/cmd/xbdd", "tests/bench/floor_export")
     setup = {"machine": machine_text(), "links": options.links, "seconds": options.seconds}
     if not options.json:
         print("{machine}; links: {links}; runs of {seconds} s".format(**setup))

@@ -2,6 +2,7 @@
 """The labs of scripts/bench host: three servers with block devices, and the counters of their kernel."""
 import abc
 import contextlib
+import functools
 import glob
 import json
 import os
@@ -14,7 +15,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench_lab import AREA_MB, BUILD, WHOLE_LATENCY, Lab, Row, has_workers, machine_busy_us, run
+from bench_lab import AREA_MB, BUILD, TREE, WHOLE_LATENCY, Lab, Row, has_workers, machine_busy_us, run
 from host_load import Client, Load, NbdClient, VhostClient, run_load
 
 WARM_UP = 0.03  # seconds; an idle volume first renews its lease
@@ -27,6 +28,7 @@ class Layout(NamedTuple):
     has_dead_node: bool = False
     links: str = ""  # a profile that replaces that of --links
     neighbor: Load | None = None  # of the last volume, which is not the one measured
+    is_remote: bool = False  # the exports have a host of their own
     is_apart: bool = False  # each volume has an export of its own
 
 
@@ -45,6 +47,7 @@ class Servers(abc.ABC):
         self.nodes = {h: lab.pids[h] for h in self.devices}
         self.exports: list[int] = []
         self.environment: list[str] = []  # of fio
+        self.front_end = "nbd"  # of fio's next run
         self.children: dict[str, subprocess.Popen[bytes]] = {}
 
     def on(self, host: str) -> list[str]:
@@ -129,6 +132,18 @@ class Servers(abc.ABC):
         """None: this system has no such row."""
 
 
+@functools.cache
+def build_vhost_engine() -> str | None:
+    """fio's headers are not packaged, so this needs a Debian mirror once."""
+    source, engine = f"{BUILD}-fio", os.path.join(BUILD, "tests/bench/fio-vhost.so")
+    if subprocess.run([os.path.join(TREE, "scripts/fio-source"), source], check=False).returncode:
+        print("bench: the built-in client serves vhost-user instead of fio, and may be the limit", file=sys.stderr)
+        return None
+    run("cc", "-O2", "-shared", "-fPIC", "-D_GNU_SOURCE", "-Wall", "-Werror", "-include", f"{source}/config-host.h",
+        "-isystem", source, "-o", engine, os.path.join(TREE, "tests/bench/fio_vhost.c"))
+    return engine
+
+
 def read_sleeps(pids: list[int]) -> dict[str, int]:
     sleeps = {}
     for path in (p for pid in pids for p in glob.glob(f"/proc/{pid}/task/*/status")):
@@ -142,8 +157,8 @@ def start_lab(label: str, layout: Layout, mtu: int, options: list[str], build: s
               size_mb: int = AREA_MB, is_sparse: bool = False) -> Lab:
     return Lab(f"host{len(Lab.running)}", label, "auto", mtu, 2 if layout.is_pair else 3, export_set=settings,
                size_mb=size_mb, programs=build, is_sparse=is_sparse,
-               options=["--serve", "export" if layout.is_apart else "service", "--beside", "--vhost-user",
-                        "--write-cache", layout.write_cache, *["--witness"] * layout.is_pair, *options])
+               options=["--serve", "export" if layout.is_apart else "service", *["--beside"] * (not layout.is_remote),
+                        "--vhost-user", "--write-cache", layout.write_cache, *["--witness"] * layout.is_pair, *options])
 
 
 class Peer(Servers):
@@ -156,7 +171,7 @@ class Peer(Servers):
 
     @staticmethod
     def has_row(front_end: str, load: Load) -> bool:
-        return front_end == "nbd" and not load.rate
+        return not load.rate
 
     def measure(self, front_end: str, load: Load, seconds: float) -> Row | None:
         return self.count(lambda: self.run_fio(load, seconds)) if self.has_row(front_end, load) else None
@@ -169,6 +184,7 @@ class RawDevice(Servers):
         super().__init__(start_lab("raw device", layout, 1500, ["--backing", backing], BUILD), layout)
         for daemon in "export", *self.nodes:
             self.lab.run("kill", daemon)
+        self.all_devices = self.devices
         self.nodes, self.devices = {}, {"1": self.devices["1"]}
         self.fill()
 
@@ -238,6 +254,8 @@ class Xbd(Servers):
         return any(replica["state"] == "down" for replica in self.status()["shards"][0]["replicas"])
 
     def fio_words(self, volume: str) -> list[str]:
+        if self.front_end == "vhost":
+            return [f"--ioengine=external:{build_vhost_engine()}", f"--filename={self.sockets[volume]['vhost']}"]
         return ["--ioengine=nbd", f"--uri=nbd+unix:///{volume}?socket={self.sockets[volume]['nbd']}"]
 
     @contextlib.contextmanager
@@ -254,7 +272,22 @@ class Xbd(Servers):
             return run_load(clients, load, seconds)
 
     def measure(self, front_end: str, load: Load, seconds: float) -> Row:
-        if front_end == "nbd" and not load.rate:
+        if not load.rate and (front_end == "nbd" or build_vhost_engine()):
+            self.front_end = front_end
             return self.count(lambda: self.run_fio(load, seconds))
         with self.connect(front_end, load) as clients:
             return self.count(lambda: run_load(clients, load, seconds))
+
+
+class Floor(Xbd):
+    """The export service with tests/bench/floor_export.c, on the disks of a RawDevice."""
+
+    def __init__(self, layout: Layout, mtu: int, options: list[str], devices: dict[str, str]) -> None:
+        programs = Path(BUILD, "tests/bench/floor-programs")
+        for name, program in {"xbd": "tests/bench/floor_export", "xbdd": "user/cmd/xbdd"}.items():
+            (programs / "user/cmd").mkdir(parents=True, exist_ok=True)
+            (programs / "user/cmd" / name).unlink(missing_ok=True)
+            os.link(os.path.join(BUILD, program), programs / "user/cmd" / name)
+        os.environ["XBD_FLOOR_DISKS"] = ",".join(devices.values())
+        super().__init__(start_lab("floor", layout, mtu, options, str(programs)), layout)
+        self.nodes, self.devices = {}, devices

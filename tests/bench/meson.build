@@ -9,6 +9,9 @@ executable('bench_aged', 'bench_aged.c', 'model_disk.c', include_directories: in
     link_args: '-Wl,--wrap=crc32c_block,--wrap=parity_add_and_sum')
 # For scripts/bench budget.
 executable('floor', 'floor.c', 'floor_nbd.c', include_directories: inc)
+# For scripts/bench host.
+executable('floor_export', 'floor_export.c', objects: xbd.extract_all_objects(recursive: false),
+    include_directories: inc, dependencies: xbd_deps, link_args: '-Wl,--wrap=co_submit')
 # For scripts/bench cost.
 has_valgrind = cc.has_header('valgrind/callgrind.h')
 lockstep = shared_library('lockstep', 'lockstep.c', 'lockstep_bpf.c', include_directories: inc,

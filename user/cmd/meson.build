@@ -107,10 +107,11 @@ commands_src = files(
     'worker.c',
     'xbd.c',
 )
+xbd_deps = [benchmarks, cli, members, metrics, notify, observe, host, store, io, export, service, library_static, ops, setup, trace, dep_bpf]
 xbd = executable('xbd', commands_src, bpf_skel['trace'],
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, store, io, export, service, library_static, ops, setup, trace, dep_bpf],
+    dependencies: xbd_deps,
     install: true)
 
 # Not `capture`: it keeps the date of an unchanged page, which is then made again after each reconfiguration.

@@ -83,6 +83,11 @@ static int find_area(const struct io_disk *d, const uint8_t *buf, uint64_t len)
 	return -1;
 }
 
+static bool can_sync_writes(const struct io_disk *d)
+{
+	return d->info.block_device && d->info.direct;
+}
+
 static void prep_transfer(struct disk_req *r, struct io_uring_sqe *sqe)
 {
 	struct io_disk *d = r->d;
@@ -108,7 +113,9 @@ static void prep_transfer(struct disk_req *r, struct io_uring_sqe *sqe)
 		sqe->buf_index = (uint16_t)area;
 		d->info.fixed_ops++;
 	}
-	r->synced = op->kind == DISK_WRITE && (op->flags & DISK_FUA || d->cache.is_absent);
+	r->synced = op->kind == DISK_WRITE &&
+		    (op->flags & DISK_FUA || d->cache.is_absent ||
+		     (can_sync_writes(d) && commit_begin_write(&d->cache.choice)));
 	if (r->synced)
 		sqe->rw_flags = RWF_DSYNC;
 }
@@ -118,7 +125,7 @@ static void check_cache(struct io_disk *d)
 	uint64_t flush_ns = d->watch.kind[DISK_FLUSH].latency_ns;
 
 	d->cache.checked_at = loop_now(d->loop);
-	d->cache.is_absent = d->info.block_device && d->info.direct && !io_disk_has_write_cache(d);
+	d->cache.is_absent = can_sync_writes(d) && !io_disk_has_write_cache(d);
 	d->disk.cheap_flush = d->cache.is_absent ||
 			      (flush_ns && flush_ns < d->watch.kind[DISK_WRITE].latency_ns / 2);
 }
@@ -131,7 +138,8 @@ static bool prep_flush(struct disk_req *r, struct io_uring_sqe *sqe)
 	if (loop_now(d->loop) - d->cache.checked_at >= NS_S)
 		check_cache(d);
 	r->covers = d->cache.writes;
-	r->skipped = d->cache.is_absent && d->cache.flushed == r->covers;
+	r->skipped = can_sync_writes(d) && d->cache.flushed == r->covers;
+	r->is_sample = commit_begin_flush(&d->cache.choice, r->skipped);
 	if (r->skipped) {
 		io_uring_prep_nop(sqe); /* `done` must come from the loop */
 		return false;
@@ -222,6 +230,9 @@ static void note_flush(struct disk_req *r)
 	struct io_disk *d = r->d;
 
 	d->cache.flushed = max_u64(d->cache.flushed, r->covers);
+	if (r->is_sample)
+		commit_add_sample(&d->cache.choice,
+				  d->cache.write_ns + loop_now(d->loop) - r->op->turn_ns);
 	if (!r->skipped)
 		return;
 	d->info.skipped_flushes++;
@@ -234,10 +245,12 @@ static void on_cqe(struct loop_cb *cb, int res, unsigned flags)
 	struct disk_op *op = r->op;
 
 	XBD_ASSERT(op);
-	if (op->kind == DISK_WRITE)
+	if (op->kind == DISK_WRITE) {
 		r->d->cache.writes += !r->synced;
-	else if (op->kind == DISK_FLUSH && res >= 0)
+		r->d->cache.write_ns = loop_now(r->d->loop) - op->turn_ns;
+	} else if (op->kind == DISK_FLUSH && res >= 0) {
 		note_flush(r);
+	}
 	if (disk_refuses(r->d, op)) {
 		req_end(r, -ENODEV);
 	} else if (res == -EAGAIN || res == -EINTR) {

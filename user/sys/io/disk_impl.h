@@ -10,6 +10,7 @@
 #include "base/queue.h"
 #include "sys/io/discard.h"
 #include "sys/io/disk.h"
+#include "sys/io/disk_commit.h"
 
 #define DISK_BLOCK_MAX 4096u
 #define DISK_AREAS     64u	    /* registered buffers: areas are cut into pieces of 1 GiB */
@@ -28,6 +29,7 @@ struct disk_req {
 	bool stuck;	 /* the last transfer moved nothing */
 	bool synced;	 /* the running write has RWF_DSYNC */
 	bool skipped;	 /* the running flush was not needed */
+	bool is_sample;	 /* ... counts for disk_cache.choice */
 	uint64_t covers; /* a flush: disk_cache.writes when it started */
 	struct disk_req *next;
 };
@@ -51,7 +53,9 @@ struct disk_outage {
  * cache is switched on. A flush is skipped if no other write has ended since the last real one.
  */
 struct disk_cache {
-	bool is_absent; /* as of checked_at; only speed depends on it */
+	bool is_absent;		     /* as of checked_at; only speed depends on it */
+	struct commit_choice choice; /* with a write cache */
+	uint64_t write_ns;	     /* latency of the last write */
 	uint64_t checked_at;
 	uint64_t writes;     /* ended without RWF_DSYNC, + 1 for those of earlier processes */
 	uint64_t flushed;    /* ... that a flush has covered */

@@ -6,7 +6,8 @@ set -eu
 cd "$1"
 guards=$(grep -rhozE --include='*.c' 'GUARD\(\s*\w+|XBD_RULE\(O[0-9]_\w+' user |
 	tr -d ' \t\n' | tr '\0' '\n' | cut -d'(' -f2 | sort -u)
-claims=$(grep -h '^needs ' tests/control/scenarios/*.scn && cat tests/control/units/meson.build tests/members/meson.build)
+claims=$(grep -h '^needs ' tests/control/scenarios/*.scn && cat tests/control/units/meson.build tests/members/meson.build \
+	tests/sim/meson.build tests/unit/engine/direct/meson.build)
 status=0
 for guard in $guards; do
 	echo "$claims" | grep -qw "$guard" && continue

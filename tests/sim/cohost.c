@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "direct.h"
 #include "scrub.h"
 #include "startup.h"
 #include "invariants.h"
@@ -132,6 +133,7 @@ static const struct co_effects cohost_ops = {.send = on_send,
 					     .crypt = cohost_crypt,
 					     .note_loss = fabric_note_loss,
 					     .note_load = fabric_note_load,
+					     .read_directly = directs_read,
 					     .wake = lanes_wake};
 
 static struct host *free_address(struct sim *s)

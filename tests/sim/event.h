@@ -17,6 +17,7 @@ enum event_kind {
 	EV_APPLY,	/* ptr: struct mop, takes effect on the medium */
 	EV_DONE,	/* ptr: struct mop, completion reaches the process */
 	EV_DISK,	/* ptr: struct fdop, completion of a fake disk */
+	EV_DIRECT,	/* ptr: a direct read of the host */
 	EV_BOOT,	/* host starts */
 	EV_FAULT,	/* arg: enum fault_kind */
 	EV_HEAL,	/* arg: enum fault_kind; a fault that lasts ends */

@@ -163,7 +163,7 @@ void fdisk_write_page(const struct fdop *f, uint64_t at, bool is_torn)
 	(is_torn ? do_write_torn : do_write)(f->fd, &part);
 }
 
-static int do_read(struct fdisk *fd, const struct disk_op *op)
+int fdisk_read(const struct fdisk *fd, const struct disk_op *op)
 {
 	for (uint64_t o = 0; o < op->len; o += FD_SECTOR) {
 		const struct fpage *p = &fd->page[(op->offset + o) / FD_PAGE];
@@ -245,7 +245,7 @@ void fdisk_event(struct sim *s, const struct event *ev)
 	if (s->host[f->host].disk->failed || fails(s, f))
 		op->res = -EIO;
 	else if (op->kind == DISK_READ)
-		op->res = do_read(f->fd, op);
+		op->res = fdisk_read(f->fd, op);
 	else if (op->kind == DISK_WRITE && f->fd->erratic)
 		op->res = erratic_write(f->fd, f);
 	else if (op->kind == DISK_WRITE)

@@ -55,6 +55,8 @@ struct fdisk *fdisk_new(struct sim *s, uint8_t host, uint64_t bytes, bool cache)
 struct fdisk *fdisk_copy(const struct fdisk *fd);
 /* EV_DISK: completes the op, unless a crash has forgotten it. */
 void fdisk_event(struct sim *s, const struct event *ev);
+/* Without a delay. 0 or -EIO. */
+int fdisk_read(const struct fdisk *fd, const struct disk_op *op);
 /* The process is gone: what is in flight happens or not. power: the cache is lost too. */
 void fdisk_crash(struct fdisk *fd, bool power);
 /* Flip a bit of a page, in the cache and on the medium. */

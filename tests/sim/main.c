@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "ablate.h"
+#include "direct.h"
 #include "lanes.h"
 #include "play.h"
 #include "sim.h"
@@ -58,7 +59,7 @@ static bool run_seed(const struct cli *c, struct sim *s, uint64_t seed, struct o
 	static struct lanes_config cfg;
 
 	if (c->sc != SC_lane) {
-		options_draw(o, seed, c->sc);
+		(c->sc == SC_direct ? directs_draw : options_draw)(o, seed, c->sc);
 		set_options(c, o);
 		return sim_run(s, seed, c->sc, o);
 	}
@@ -214,8 +215,9 @@ static int run_seeds(const struct cli *c)
 	       (unsigned long)r.t.reads, (unsigned long)r.t.writes, (unsigned long)r.t.fenced,
 	       (unsigned long)r.t.handovers, (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded,
 	       (unsigned long)r.t.copied);
-	printf("writes of zeroes without a body %lu, runs repaired in one operation %lu\n",
-	       (unsigned long)r.t.allocations, (unsigned long)r.t.runs);
+	printf("writes of zeroes without a body %lu, runs repaired in one operation %lu, direct "
+	       "reads %lu\n",
+	       (unsigned long)r.t.allocations, (unsigned long)r.t.runs, (unsigned long)r.t.direct);
 	if (r.t.snapshots)
 		printf("snapshots taken %lu, read %lu, rollbacks %lu, clones %lu, bases dropped "
 		       "%lu\n",

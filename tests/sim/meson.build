@@ -6,9 +6,10 @@ test('checker', executable('test_checker', 'test_checker.c', 'arena.c', 'checker
 
 lib_store_renamed = static_library('store_renamed', store_src, '../unit/engine/store/audit.c',
     c_args: ['-include', meson.current_source_dir() / 'rename.h'],
-    include_directories: inc)
+    include_directories: inc, dependencies: guard_switch)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c',
-    'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'damage.c', 'destroy.c', 'event.c',
+    'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'damage.c', 'destroy.c',
+    'direct.c', 'event.c',
     'erratic.c', 'erratic_tail.c', 'fabric.c', 'faults.c', 'fdisk.c',
     'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'lanes.c', 'lanes_check.c',
     'latency.c', 'lines.c', 'links.c',
@@ -21,7 +22,7 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     'shim.c', 'slower.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
     '../../user/volume/handover.c') + block_writer_src + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
-lib_machines = static_library('machines', replica_src, coordinator_src, block_request_src,
+lib_machines = static_library('machines', replica_src, coordinator_src, direct_src, block_request_src,
     c_args: ['-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
         '-Daligned_alloc=startup_aligned_alloc'],
     include_directories: inc, dependencies: [core, guard_switch])
@@ -145,6 +146,10 @@ endforeach
 test('simulator, real store', by_length,
     args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '100' : '200|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
+test('simulator, direct reads', by_length,
+    args: [sim, '--scenario', 'direct', '--seeds', sanitized ? '50' : '200|4000', '--jobs', '2'], suite: 'sim', timeout: 600)
+test('simulator, direct reads without their guards', find_program('../control/units/fails_without.sh'), suite: 'sim',
+    args: ['DIRECT_CHECKSUM DIRECT_AGAIN DIRECT_CHANGE', sim, '--scenario', 'direct', '--seeds', '60'], timeout: 300)
 test('simulator, real store with mapped extents', by_length,
     args: [sim, '--scenario', 'disk', '--set', 'shards=2', '--seed-start', '1', '--seeds', sanitized ? '100' : '150|1000',
         '--jobs', '2'],

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "direct.h"
 #include "invariants.h"
 #include "startup.h"
 #include "mishap.h"
@@ -63,6 +64,7 @@ static const struct replica_ops node_ops = {.send = on_send,
 					    .event = on_note,
 					    .forward = relay_forward,
 					    .now = on_now,
+					    .admit_direct = directs_admit,
 					    .find_target = on_find_target};
 
 static void ready(struct host *h)
@@ -87,6 +89,7 @@ static void ready(struct host *h)
 	h->rep = replica_new(&cfg, &node_ops, h, host_now(h));
 	startup_end();
 	XBD_ASSERT(h->rep);
+	directs_offer(h);
 	TRACE(s, "node %u up, boot %lu", h->id, (unsigned long)h->disk->boot);
 	host_touch(h);
 }

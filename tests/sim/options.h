@@ -49,7 +49,8 @@
 	X(fold, "acknowledgements meet a program that folds them, of 1000")                        \
 	X(fold_lost, "... and what it lets up is lost all the same, of 1000")                      \
 	X(relay, "writes are relayed: 0 = never, 1 = under load, 2 = always")                      \
-	X(local, "nodes (bits) on the coordinators' own host, whose packets bypass BPF")           \
+	X(local, "nodes (bits) on the coordinators' own host, whose packets bypass BPF; real "     \
+		 "stores offer direct reads")                                                      \
 	X(apart_ms, "nodes cannot reach each other, while coordinators reach them")                \
 	X(store_us, "mean time of a store operation")                                              \
 	X(turn_us, "a turn of an event loop gathers events that long")                             \
@@ -154,7 +155,8 @@ struct options {
 	X(pair, "a pair gets a witness and a third replica, and shrinks again")                    \
 	X(erratic, "one disk of three drops, misdirects and fails writes")                         \
 	X(slower, "any of the others, with one member that is 5 to 200 ms slower")                 \
-	X(lane, "several volumes, each as in any, share windows and ACK tables")
+	X(lane, "several volumes, each as in any, share windows and ACK tables")                   \
+	X(direct, "several of the others, with many direct reads from real stores")
 
 enum scenario {
 #define X(name, text) SC_##name,

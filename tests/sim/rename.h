@@ -6,6 +6,9 @@
 #define store_new		  real_store_new
 #define store_free		  real_store_free
 #define store_format		  real_store_format
+#define store_share_tables	  real_store_share_tables
+#define store_describe_shared	  real_store_describe_shared
+#define store_admit_direct	  real_store_admit_direct
 #define store_open		  real_store_open
 #define store_close		  real_store_close
 #define store_submit		  real_store_submit

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "direct.h"
 #include "fdisk.h"
 #include "invariants.h"
 #include "engine/store/repair_run.h"
@@ -354,6 +355,7 @@ static void open_store(struct store *st)
 	if (st->disk->fd->needs_check)
 		real_store_check_tables(st->real);
 	st->disk->fd->needs_check = false;
+	directs_share(st);
 	real_store_open(st->real, opened, st);
 }
 
@@ -414,6 +416,7 @@ void rstore_crash(struct store *st)
 {
 	for (struct wop *w = boot_of(st)->head; w; w = w->next)
 		make_unsure(w, st->disk);
+	directs_withdraw(st->host);
 	fdisk_crash(st->disk->fd, prng_percent(&st->sim->fault, 70));
 	erratic_crash(st->disk->fd);
 	real_store_free(st->real);
@@ -452,6 +455,7 @@ void rstore_cleanup(struct sim *s)
 	for (unsigned i = 0; i < NODES_MAX; i++)
 		if (s->host[i].store && s->host[i].store->real)
 			real_store_free(s->host[i].store->real);
+	directs_free(s);
 }
 
 bool rstore_works(const struct store *st)

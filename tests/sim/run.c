@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "direct.h"
 #include "invariants.h"
 #include "lanes.h"
 #include "mishap.h"
@@ -141,6 +142,7 @@ static void set_up(struct sim *s)
 	if (s->lanes)
 		lanes_join(s);
 	host_answer_init(s);
+	directs_init(s);
 	mtu_init(s);
 	fabric_init(s);
 	version_init(s);
@@ -233,6 +235,9 @@ static void step(struct sim *s, const struct event *ev)
 		break;
 	case EV_DISK:
 		rstore_event(s, ev);
+		break;
+	case EV_DIRECT:
+		directs_event(s, ev);
 		break;
 	case EV_BOOT:
 		on_boot(s, ev);

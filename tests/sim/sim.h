@@ -60,6 +60,7 @@ struct play;
 	X(destroyed, "versions destroyed")                                                         \
 	X(placeholders, "placeholders")                                                            \
 	X(reads, "reads checked")                                                                  \
+	X(direct, "direct reads")                                                                  \
 	X(writes, "writes completed")                                                              \
 	X(handovers, "handovers")                                                                  \
 	X(forwarded, "packets forwarded")                                                          \
@@ -243,6 +244,7 @@ struct sim {
 	struct invariants *invariants;
 	struct atlas *atlas;
 	struct damage *damage;
+	struct directs *directs;
 	struct destroyed destroyed;
 	struct history *history; /* NULL without opt.history */
 	struct play *play;	 /* a script is played: nothing is left to chance */

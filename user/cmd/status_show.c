@@ -297,6 +297,18 @@ static void print_shares(const struct survey *s)
 	}
 }
 
+static void print_direct_reads(const struct survey *s)
+{
+	const char *heading = "\ndirect reads, of those from replicas on this host:\n";
+
+	FOR_EACH (r, s->daemons) {
+		if (!r->status || r->status->direct_share < 0)
+			continue;
+		print_share(heading, r, "reads", r->status->direct_share, r->status->direct_why);
+		heading = "";
+	}
+}
+
 static void print_sockets(const struct survey *s, bool vhost)
 {
 	const char *heading =
@@ -325,6 +337,7 @@ void status_print_notes(const struct survey *s)
 	print_sockets(s, true);
 	print_limits(s);
 	print_shares(s);
+	print_direct_reads(s);
 	if (notes.n || s->notes.n)
 		puts("\nnotes:");
 	FOR_EACH (f, notes)

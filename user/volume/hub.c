@@ -22,6 +22,7 @@ void hub_init(struct hub *h, struct loop *loop, const struct xbd_conf *conf, boo
 {
 	*h = (struct hub){.loop = loop, .conf = conf, .is_for_many = is_for_many};
 	loop_calls_init(&h->calls, loop);
+	list_init(&h->local_stores);
 }
 
 struct lock_keeper *hub_notices(struct hub *h)
@@ -48,6 +49,8 @@ void hub_free(struct hub *h)
 	FOR_LANES (l, h)
 		close_lane(l);
 	h->nlanes = 0;
+	if (h->loop)
+		hub_free_local_stores(h);
 	record_thread_free(h->records);
 	h->records = NULL;
 	lock_keeper_free(h->notices);

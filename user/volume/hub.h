@@ -57,6 +57,7 @@ struct hub {
 	unsigned nlanes; /* no higher one is open */
 	struct hub_lane lane[HUB_LANES];
 	struct blk_group blocks;
+	struct list local_stores; /* for direct reads */
 
 	/* The threads for the metadata. Each starts when it is first needed. */
 	struct loop_calls calls;

@@ -46,6 +46,12 @@ bool hub_has_node_at(void *volume, uint32_t peer);
 /* As admin_load_keys(). */
 json_t *hub_load_keys(struct hub *h);
 
+/* direct.c */
+/* As co_effects.read_directly. */
+bool volume_read_directly(void *volume, uint32_t node, const struct xbd_send *request);
+void volume_add_direct_status(const struct volume *vol, json_t *status);
+void hub_free_local_stores(struct hub *h);
+
 /* lane.c */
 extern const struct net_ops lane_ops, lane_snapshot_ops;
 

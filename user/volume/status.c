@@ -210,6 +210,7 @@ static json_t *describe_client(struct volume *vol)
 	json_object_set_new(j, "limits", limits_json(vol));
 	volume_add_base_status(vol, j);
 	volume_add_gate_status(vol, j);
+	volume_add_direct_status(vol, j);
 	return diagnose_self(j, true);
 }
 

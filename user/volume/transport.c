@@ -129,6 +129,7 @@ const struct co_effects volume_co_ops = {.send = send_message,
 					 .probe = probe_path,
 					 .note_loss = note_loss,
 					 .note_load = note_load,
+					 .read_directly = volume_read_directly,
 					 .wake = wake_volume};
 
 void volume_take_message(struct volume *vol, const struct xbd_msg *m)

@@ -21,6 +21,7 @@
 #include "base/error.h"
 #include "control/meta/follow.h"
 #include "serve/device/device.h"
+#include "serve/node/private.h"
 #include "sys/io/clock.h"
 #include "sys/io/clofork.h"
 #include "sys/io/cpu.h"
@@ -28,6 +29,7 @@
 #include "sys/io/lock.h"
 #include "sys/io/log.h"
 #include "sys/keys/keys.h"
+#include "volume/private.h"
 #include "sys/keys/seal.h"
 #include "sys/keys/wrapping_key.h"
 #include "seam.h"
@@ -123,6 +125,16 @@ REPLACE(int, gethostname, char *name, size_t size)
 {
 	snprintf(name, size, "%s", world.machine[self->machine].name);
 	return 0;
+}
+
+/* Direct reads run in tests/sim. */
+REPLACE(void, node_share_tables, struct node_daemon *d, const char *path)
+{
+}
+
+REPLACE(bool, volume_read_directly, void *volume, uint32_t node, const struct xbd_send *request)
+{
+	return false;
 }
 
 REPLACE(int, conf_load, const char *path, struct xbd_conf *c, char *why, size_t why_size)

@@ -136,6 +136,9 @@ struct co_effects {
 	/* A shared window may have room: co_tick is due. Also comes during calls of the other users
 	 * of co_config.lane. May be NULL without one. */
 	void (*wake)(void *ctx);
+	/* Answers a READ for a node of this host without that node, by co_receive_direct, and not
+	 * from inside. False, or NULL: it is sent. */
+	bool (*read_directly)(void *ctx, uint32_t node, const struct xbd_send *request);
 };
 
 struct co_shard_config {
@@ -219,6 +222,8 @@ struct co_config {
 	X(partials, "operations that a replica received only in part")                             \
 	X(read_retries, "reads retried on the same or another replica")                            \
 	X(hedged_reads, "reads that moved to another replica because the reply was late")          \
+	X(direct_reads, "requests for data that were read from a local disk without its node")     \
+	X(indirect_reads, "requests for data that were sent to a local node")                      \
 	X(read_probes, "extra reads that measure the latency of a replica")                        \
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \
 	X(compared_regions, "regions whose replicas the scrub has compared")                       \
@@ -398,6 +403,9 @@ void co_submit(struct co *co, uint64_t now_ns, struct co_req *req);
 void co_release_buffers(struct co *co);
 /* A decoded message (side CLIENT) from node index `node`. */
 void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_msg *m);
+/* The end of co_effects.read_directly. data: the whole DATA, or NULL to ask the node after all. */
+void co_receive_direct(struct co *co, uint64_t now_ns, uint32_t node,
+		       const struct xbd_send *request, const struct xbd_send *data);
 /*
  * The host of a node says that its daemon last ran idle_ns ago, or that there is none. A false
  * answer does no harm: all that follows is that a silent store is taken for down sooner.

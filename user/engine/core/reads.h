@@ -179,6 +179,27 @@ static inline void read_note_answered(struct read_paths *all, struct read_path *
 	all->answered = max_u64(all->answered, sent_at);
 }
 
+static inline void read_note_disk(struct read_path *p, uint64_t rtt, uint64_t held_ns)
+{
+	p->disk_ns = min_u64(held_ns ?: rtt, p->disk_ns * 5 / 4 ?: rtt);
+}
+
+static inline void rtt_note_read(struct rtt *l, uint64_t now, uint64_t rtt)
+{
+	l->read_ns = (7 * rtt_read_ns(l, now) + min_u64(rtt, READ_MAX_NS)) / 8;
+	l->read_at = now;
+}
+
+/* It says nothing about the round trips to the node. */
+static inline void read_measure_direct(struct read_paths *all, struct read_path *p, struct rtt *l,
+				       uint64_t now, uint64_t sent_at)
+{
+	read_note_latency(p, now, now - sent_at);
+	read_note_disk(p, now - sent_at, 0);
+	read_note_answered(all, p, sent_at);
+	rtt_note_read(l, now, now - sent_at);
+}
+
 /*
  * A reply took `rtt`. `is_prompt`: it waits for no disk. False: the request sent at `answered` has
  * overtaken it, and not because the store held it, so its delay is not that of a queue.
@@ -193,7 +214,7 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 	if (is_data && h->nfrag && !h->frag) { /* zeroes need no disk */
 		read_note_latency(p, now, rtt);
 		if (p->is_local) {
-			p->disk_ns = min_u64(held_ns ?: rtt, p->disk_ns * 5 / 4 ?: rtt);
+			read_note_disk(p, rtt, held_ns);
 			p->read_ns =
 				p->nreads ? p->read_ns : rtt; /* a probe ends a stall at once */
 		}
@@ -207,10 +228,8 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 		congestion_sample(
 			window_congestion(&all->share), now, rtt,
 			rtt - congestion_sample(window_congestion(&p->share), now, rtt, held_ns));
-	if (is_data && XBD_STATUS(h->stamp) == XBD_S_OK) {
-		l->read_ns = (7 * rtt_read_ns(l, now) + min_u64(rtt, READ_MAX_NS)) / 8;
-		l->read_at = now;
-	}
+	if (is_data && XBD_STATUS(h->stamp) == XBD_S_OK)
+		rtt_note_read(l, now, rtt);
 	rtt_sample(l, rtt, all->rto_min_ns);
 	return true;
 }

@@ -100,7 +100,8 @@ typedef enum finding_code code_field;
 	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error)             \
 	X(text, ublk) X(book, book) X(snapshot, snapshot) X(text, base_error)                      \
 	X(text, flatten_error) X(flag, device_stale) X(flag, nbd_detached) L(loss, lost_writes)    \
-	X(flag, mirror_asking) X(flag, mirror_diverged)
+	X(flag, mirror_asking) X(flag, mirror_diverged) X(optional, direct_share)                  \
+	X(text, direct_why)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(path, PATH_FIELDS) O(peer, PEER_FIELDS)\

@@ -457,4 +457,11 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m);
 void replica_handle_state(struct replica *r, const struct xbd_msg *m);
 void replica_handle_revision(struct replica *r, const struct xbd_msg *m);
 
+/* Until the next READ that the replica itself admits. */
+static inline void replica_stop_direct(const struct replica *r, const struct replica_shard *sh)
+{
+	if (r->ops.admit_direct)
+		r->ops.admit_direct(r->store, sh->id, 0, XBD_SLOT_NONE);
+}
+
 #endif

@@ -155,6 +155,8 @@ static void start_promise(struct replica *r, struct replica_shard *sh, const str
 	if (sh->lease_epoch == state->prom && uuid_equal(&state->owner, &body->owner))
 		sh->lease_until = 0;
 	sh->promise = make_promise(m, body, PROMISE_DRAIN);
+	if (GUARD(DIRECT_PROMISE, true))
+		replica_stop_direct(r, sh);
 	replica_drop_assembly(r, sh->id); /* older operations cannot be completed any more */
 	replica_continue_promise(r, sh);
 }

@@ -194,6 +194,10 @@ void replica_handle_read(struct replica *r, struct replica_shard *sh, const stru
 	/* With a cut, the owner knows which versions it wants. */
 	if (!(m->h.flags & XBD_F_RECOVER) && !m->h.ver2 && refuse_unsynced(r, sh, m, XBD_T_DATA))
 		return;
+	if (r->ops.admit_direct && !(m->h.flags & XBD_F_RECOVER) && !m->h.ver2 &&
+	    !GUARD(DIRECT_SETTLED, sh->state_busy))
+		r->ops.admit_direct(r->store, sh->id, XBD_VER_EPOCH(m->h.ver),
+				    replica_get_slot(r, sh->id));
 	replica_start_read(r, sh, m);
 }
 

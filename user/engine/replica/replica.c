@@ -261,6 +261,11 @@ uint64_t replica_deadline(const struct replica *r)
 	return min_u64(min_u64(r->promises_at, r->burst.waits_until), at);
 }
 
+bool replica_limits_volumes(const struct replica *r)
+{
+	return r->fair.depth != UINT32_MAX;
+}
+
 bool replica_idle(const struct replica *r)
 {
 	for (unsigned c = 0; c < BUF_CLASSES; c++)

@@ -77,6 +77,8 @@ struct replica_ops {
 	void (*update_reserve)(struct store *st);
 	/* As store_hold_journal. NULL: the parts of a large write do not wait for each other. */
 	void (*hold_journal)(struct store *st, uint32_t writes);
+	/* As store_admit_direct. NULL: there are no direct reads. */
+	void (*admit_direct)(struct store *st, uint32_t shard, uint32_t epoch, uint8_t slot);
 	/* As background_charge_listing. NULL: comparisons are not limited. */
 	uint64_t (*charge_listing)(void *ctx, uint64_t took_ns);
 	/* The message being received completes a block whose checksum is wrong. May be NULL. */
@@ -145,6 +147,8 @@ uint64_t replica_deadline(const struct replica *r);
 /* Asks the shard's owners to compare its replicas, until one has done so. */
 void replica_request_comparison(struct replica *r, uint32_t shard);
 
+/* Is each volume limited to a share of the disk (fair.h)? */
+bool replica_limits_volumes(const struct replica *r);
 /* True when no operation is in assembly, on disk or waiting, and no buffer in use. */
 bool replica_idle(const struct replica *r);
 void replica_counters(const struct replica *r, struct replica_counters *out);

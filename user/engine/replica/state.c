@@ -80,6 +80,8 @@ void replica_write_state(struct replica *r, struct replica_shard *sh, struct rep
 		replica_submit_gathered(r, UINT64_MAX);
 		fair_release(&r->fair, r->now);
 	}
+	if (GUARD(DIRECT_STATE, true))
+		replica_stop_direct(r, sh);
 	sh->state_busy = true;
 	req->state_written = written;
 	req->op.kind = req->type == XBD_T_RETIRE ? STORE_DROP : STORE_STATE;

@@ -84,6 +84,8 @@ struct store_call {
 struct table_cache {
 	uint64_t bytes;
 	uint32_t deltas;
+	void *(*map)(void *ctx, uint64_t bytes); /* see store_share_tables */
+	void *map_ctx;
 };
 
 /* The one step of formatting, opening, a checkpoint or closing that is under way. */

@@ -17,7 +17,7 @@ store_src = files(
     'state/resources.c', 'state/shard.c',
     'table/cache.c', 'table/check.c', 'table/copies.c', 'table/delta.c', 'table/dir.c', 'table/disk.c', 'table/extent.c',
     'table/keep.c', 'table/keep_change.c', 'table/kept.c',
-    'table/map.c', 'table/pack.c', 'table/pool.c', 'table/region.c', 'table/run.c', 'table/spacemap.c',
-    'table/survey.c', 'table/table.c')
+    'table/map.c', 'table/pack.c', 'table/pool.c', 'table/region.c', 'table/run.c', 'table/share.c',
+    'table/spacemap.c', 'table/survey.c', 'table/table.c')
 lib_store = static_library('xbd_store', store_src, include_directories: inc)
 store = declare_dependency(link_with: lib_store, include_directories: inc, dependencies: base)

@@ -92,7 +92,11 @@
 	X(W10_READ_ONLY, "a read-only store applies corrections even if the CRC matches")          \
 	X(W11_RIVAL, "a slot that verifies for two entries belongs to neither")                    \
 	X(W12_FULL, "data whose correction full storage refuses counts as torn")                   \
-	X(W13_REUSED, "a read counts only if its slot cannot have been reused meanwhile")
+	X(W13_REUSED, "a read counts only if its slot cannot have been reused meanwhile")          \
+	X(DIRECT_WRITE, "a table page is withdrawn from direct reads while a write changes it")    \
+	X(DIRECT_CHANGE, "... and before any other change, or a delta")                            \
+	X(DIRECT_EVICT, "... and before it loses its frame")                                       \
+	X(DIRECT_DROP, "... and when its shard is dropped")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,

@@ -241,6 +241,16 @@ struct store *store_new(struct disk *disk);
  * and by 9 KiB with each mapped extent.
  */
 void store_set_table_cache(struct store *st, uint64_t bytes, uint32_t deltas);
+/*
+ * Before store_open: the cache is to lie in memory for direct reads (shared.h). `map` returns it,
+ * zeroed and aligned to 4 KiB, or NULL. It stays the caller's, who keeps it until store_free.
+ */
+void store_share_tables(struct store *st, void *(*map)(void *ctx, uint64_t bytes), void *ctx);
+/* Once the store is open: fills in all of the head but `lock` and `is_paused`. NULL = it has none.
+ */
+struct shared_head *store_describe_shared(struct store *st);
+/* Direct reads of the shard are admitted for this epoch and replica slot; epoch 0 = none are. */
+void store_admit_direct(struct store *st, uint32_t shard, uint32_t epoch, uint8_t slot);
 /* Before store_open, for tests: even a small store gets a space map. */
 void store_force_spacemap(struct store *st);
 /* Before store_open: all block tables shall be read and checked, even after an orderly close. */

@@ -14,6 +14,7 @@
 #include "engine/health/reopen.h"
 #include "engine/replica/replica.h"
 #include "engine/store/background.h"
+#include "engine/store/shared.h"
 
 #define STORE_RUNS 1 /* node_daemon.store_err: the store is being opened or closed */
 
@@ -32,6 +33,15 @@ struct node_counters {
 	struct io_disk_info disk;
 };
 
+/* direct.c */
+struct node_direct {
+	void *memory; /* NULL = the store's tables are private */
+	uint64_t bytes;
+	int memory_fd;
+	struct shared_head *head; /* while this process holds its lock */
+	struct direct_offer *offer;
+};
+
 struct node_daemon {
 	struct daemon daemon;
 	const struct xbd_conf *conf;
@@ -40,6 +50,7 @@ struct node_daemon {
 	struct store *store;
 	struct background background;
 	struct replica *replica;
+	struct node_direct direct;
 	struct net *net;
 	struct admin *admin;
 	char admin_path[ADMIN_PATH_MAX];
@@ -85,6 +96,13 @@ int node_reopen_store(struct node_daemon *d);
 /* Closes the store if it is open, and frees the replica and the disk. */
 int node_close_store(struct node_daemon *d);
 int node_start_replica(struct node_daemon *d);
+
+/* direct.c: before the store is opened; once it serves; before it is closed or reopened. */
+void node_share_tables(struct node_daemon *d, const char *path);
+void node_offer_reads(struct node_daemon *d);
+void node_withdraw_reads(struct node_daemon *d);
+/* With the memory of its tables. */
+void node_free_store(struct node_daemon *d);
 
 /* opening.c */
 /* What the node is doing while its store does not serve. */

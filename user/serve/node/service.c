@@ -94,16 +94,16 @@ static bool drain_disk(struct node_daemon *d)
 static void drop_store(struct node_daemon *d)
 {
 	d->serves = d->store_open = d->hung = false;
+	node_withdraw_reads(d);
 	if (!d->disk || !drain_disk(d))
 		return;
 	d->closed = node_count(d);
 	replica_free(d->replica);
-	store_free(d->store);
+	node_free_store(d);
 	background_free(&d->background);
 	io_disk_close(d->disk);
 	memset(&d->background, 0, sizeof(d->background));
 	d->replica = NULL;
-	d->store = NULL;
 	d->disk = NULL;
 }
 
@@ -117,7 +117,7 @@ static int open_disk(struct node_daemon *d, const char *path)
 
 static int create_store(struct node_daemon *d, const char *path)
 {
-	store_free(d->store);
+	node_free_store(d);
 	d->store = store_new(io_disk_get(d->disk));
 	if (!d->store)
 		return fail(d, -ENOMEM, path, "");
@@ -135,6 +135,7 @@ static int open_store(struct node_daemon *d, const char *path)
 		return err;
 	if (store_error_needs_check(cause))
 		store_check_tables(d->store);
+	node_share_tables(d, path);
 	err = run_store(d, path, store_open);
 	if (err) {
 		node_log_findings(d); /* the next attempt may find them repaired */
@@ -178,6 +179,7 @@ int node_start_replica(struct node_daemon *d)
 	(void)io_disk_register(d->disk, areas, replica_list_buffers(d->replica, areas, AREAS));
 	d->replica_deadline_ns = 0;
 	d->serves = true;
+	node_offer_reads(d);
 	net_set_opening(d->net, false);
 	return 0;
 }
@@ -406,6 +408,7 @@ int node_close_store(struct node_daemon *d)
 {
 	int err = d->last.info.boot && d->reopen.errors ? -XBD_EFAILED : 0;
 
+	node_withdraw_reads(d);
 	if (d->store_open)
 		err = run_store(d, d->conf->node.store, store_close);
 	if (err)

@@ -256,6 +256,7 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .find_room = store_find_room,
 					     .update_reserve = store_update_reserve,
 					     .hold_journal = store_hold_journal,
+					     .admit_direct = store_admit_direct,
 					     .charge_listing = charge_listing,
 					     .note_damage = note_damage,
 					     .find_target = find_target};
@@ -289,6 +290,9 @@ int node_turn(struct daemon *daemon, bool may_sleep)
 	while (io_disk_run(d->disk));
 	/* Reply. */
 	net_flush(d->net);
+	if (d->direct.head && d->direct.head->is_paused != replica_limits_volumes(d->replica))
+		__atomic_store_n(&d->direct.head->is_paused, replica_limits_volumes(d->replica),
+				 __ATOMIC_RELAXED);
 	node_follow_keys(d);
 	node_follow_allow(d);
 	daemon_wake_at(daemon, next_deadline(d));

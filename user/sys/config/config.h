@@ -115,7 +115,7 @@ struct conf_export {
 	uint32_t no_quorum_ms;
 	uint64_t move_rate; /* bytes per second */
 	uint32_t fold;	    /* enum net_ackagg */
-	bool fan_out;
+	bool fan_out, direct_reads;
 	uint32_t fan_mark;
 	uint32_t relay;	  /* enum co_relay_mode */
 	uint32_t receive; /* enum net_transport */
@@ -331,6 +331,8 @@ struct xbd_conf {
 	X("export", "fan_mark", export.fan_mark, NUMBER, "0", 0, UINT32_MAX, NULL,                 \
 	  "packet mark (fwmark) of fan-out writes and their clones, for use in firewall rules; 0 " \
 	  "= none. Kubernetes, Cilium, Calico and others reserve some mark bits")                  \
+	X("export", "direct_reads", export.direct_reads, BOOL, "true", 0, 0, NULL,                 \
+	  "read a replica on this host from its disk, without a message to its node")              \
 	X("export", "relay", export.relay, CHOICE, "auto", 0, 0, "auto|on|off",                    \
 	  "send each write to one node, which forwards it to the other replicas; auto relays "     \
 	  "only while this host's link is loaded")                                                 \

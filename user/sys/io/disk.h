@@ -27,7 +27,7 @@ struct io_disk;
 	X(writes, "writes completed")                                                              \
 	X(fua, "writes with forced unit access (FUA)")                                             \
 	X(flushes, "flushes completed")                                                            \
-	X(skipped_flushes, "flushes that a device without a write cache did not need")             \
+	X(skipped_flushes, "flushes that were not needed, because the writes were durable")        \
 	X(discards, "discards completed")                                                          \
 	X(discard_bytes, "bytes discarded")                                                        \
 	X(read_bytes, "bytes read")                                                                \
@@ -66,6 +66,8 @@ struct io_disk_info {
 int io_disk_open(struct io_disk **out, struct loop *l, const char *path, const char **why);
 /* The same for reading only: writes end with -EBADF. */
 int io_disk_open_read(struct io_disk **out, struct loop *l, const char *path, const char **why);
+/* A descriptor for reading, without the locks that a duplicate would keep; or negative errno. */
+int io_disk_open_again(const struct io_disk *d);
 /*
  * Memory that most requests use; at most 16 areas, once, early. Best effort: 0
  * if all of it is registered, else negative errno, and everything works as well without.

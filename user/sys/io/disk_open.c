@@ -129,6 +129,16 @@ bool io_disk_is_hard_disk(const char *path)
 	       sysfs_attr(dev, "cache_type", attr, sizeof(attr));
 }
 
+int io_disk_open_again(const struct io_disk *d)
+{
+	char path[32];
+	int fd;
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", d->fd);
+	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
 bool io_disk_has_write_cache(const struct io_disk *d)
 {
 	char attr[64];

@@ -21,6 +21,7 @@ struct fake_block {
 };
 
 struct store {
+	uint32_t direct_epoch; /* as last admitted */
 	struct xbd_revision revision;
 	struct store_info info;
 	struct xbd_state state[FAKE_SHARDS];

@@ -3,7 +3,7 @@
 replica_rig = static_library('replica_rig', 'rig.c', 'fake_store.c', link_with: core_samples,
     include_directories: include_directories('../..'), dependencies: [replica, dep_cmocka])
 foreach name : ['promise', 'write', 'read', 'control', 'members', 'trouble', 'again', 'leases', 'info', 'forward', 'copy',
-    'fair', 'burst', 'gather', 'book', 'cuts', 'peek', 'hosts']
+    'fair', 'burst', 'gather', 'book', 'cuts', 'peek', 'hosts', 'direct']
     test('replica-' + name,
         executable('test_replica_' + name, 'test_' + name + '.c',
             include_directories: include_directories('../..'),

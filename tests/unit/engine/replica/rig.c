@@ -80,6 +80,11 @@ static uint8_t on_address(void *ctx, uint32_t peer, uint8_t *out)
 	return sizeof(peer);
 }
 
+static void admit_direct(struct store *st, uint32_t shard, uint32_t epoch, uint8_t slot)
+{
+	st->direct_epoch = epoch;
+}
+
 static void start(struct rig *g)
 {
 	static const struct replica_ops ops = {on_send,
@@ -88,6 +93,7 @@ static void start(struct rig *g)
 					       on_forward,
 					       on_find_target,
 					       .address = on_address,
+					       .admit_direct = admit_direct,
 					       .hold_journal = store_hold_journal};
 
 	g->r = replica_new(&g->cfg, &ops, g, g->now);

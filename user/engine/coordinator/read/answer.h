@@ -26,6 +26,8 @@ void co_answer_note_damage(struct co_op *op, uint32_t blocks, uint64_t version);
 bool co_answer_is_damaged(const struct co_op *op, uint8_t slots);
 /* Blocks with their data. */
 enum co_read_answer co_answer_take_data(struct co_op *op, const struct xbd_msg *m);
+/* The same from a direct read. False: the node has to answer for the rest. */
+bool co_answer_take_direct(struct co_op *op, const struct xbd_send *data);
 /* Versions of a region's blocks. *grows: one of the operation's blocks holds no data yet or
  * belongs to a snapshot, so that writing it takes space. */
 enum co_read_answer co_answer_take_list(struct co_op *op, const struct xbd_msg *m, bool *grows);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <string.h>
 
+#include "base/crc32c.h"
 #include "engine/coordinator/read/answer.h"
 #include "engine/coordinator/read/inherited.h"
 #include "engine/coordinator/state/cipher.h"
@@ -61,6 +62,18 @@ static enum co_read_answer take_bodyless(struct co_op *op, const struct xbd_msg 
 	return READ_TAKEN;
 }
 
+/* Block `idx` is in its place, and its checksum is right. */
+static inline enum co_read_answer take_block(struct co_op *op, uint32_t idx, uint8_t *block,
+					     uint64_t version)
+{
+	if (!co_content_is_current(op, idx, version))
+		return READ_USELESS;
+	if (!co_inherited_note_version(op, idx, version) && co_cipher_applies(op))
+		co_cipher_run(op, false, idx, block, block);
+	op->read.todo &= ~(1u << idx);
+	return READ_TAKEN;
+}
+
 static enum co_read_answer take_piece(struct co_op *op, const struct xbd_msg *m,
 				      const struct run_piece *p, uint32_t idx)
 {
@@ -83,12 +96,29 @@ static enum co_read_answer take_piece(struct co_op *op, const struct xbd_msg *m,
 	frag_set_forget(&r->arrived, idx);
 	if (!run_copy_last(block, m, p, p->ver2))
 		return READ_TAKEN; /* a fragment was wrong: asked again by the timer */
-	if (!co_content_is_current(op, idx, p->ver2))
-		return READ_USELESS;
-	if (!co_inherited_note_version(op, idx, p->ver2) && co_cipher_applies(op))
-		co_cipher_run(op, false, idx, block, block);
-	r->todo &= ~(1u << idx);
-	return READ_TAKEN;
+	return take_block(op, idx, block, p->ver2);
+}
+
+bool co_answer_take_direct(struct co_op *op, const struct xbd_send *data)
+{
+	const uint32_t first = data->block - op->block;
+
+	XBD_ASSERT(data->block >= op->block && first + data->count <= op->count);
+	FOR_BITS (idx, bit_range(first, data->count) & op->read.todo) {
+		const uint32_t i = idx - first;
+		const uint8_t *from = (const uint8_t *)data->body + (size_t)i * XBD_BLOCK_SIZE;
+		const uint8_t *const thirds[] = {from, from + XBD_FRAG_THIRD,
+						 from + XBD_BLOCK_SIZE - XBD_FRAG_THIRD};
+		uint8_t *block = co_answer_place(op, idx);
+		uint32_t crc = crc32c_copy_block(data->shard, data->block + i, data->vers[i], block,
+						 thirds);
+
+		frag_set_forget(&op->read.arrived, idx);
+		if (GUARD(DIRECT_CHECKSUM, crc != data->crc[i]) ||
+		    take_block(op, idx, block, data->vers[i]) != READ_TAKEN)
+			return false;
+	}
+	return true;
 }
 
 enum co_read_answer co_answer_take_data(struct co_op *op, const struct xbd_msg *m)

@@ -288,6 +288,15 @@ void co_read_receive_data(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 	use_answer(op, m, answer);
 }
 
+void co_read_use_direct(struct co_op *op, uint64_t stamp)
+{
+	op->read.attempt.timeouts = 0;
+	if (op->read.todo)
+		expect_rest(op, stamp);
+	else
+		use_blocks(op);
+}
+
 void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct co_op *op = co_pending_find(sh, slot, m->h.ver);

@@ -15,6 +15,8 @@ void co_read_before_write(struct co_op *op, uint32_t todo);
 
 /* Answers. False = it is not about a read. */
 void co_read_receive_data(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
+/* The blocks of a direct read were taken. */
+void co_read_use_direct(struct co_op *op, uint64_t stamp);
 void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 bool co_read_receive_regions(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 

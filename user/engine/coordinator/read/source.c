@@ -37,6 +37,20 @@ void co_source_probe(const struct co_op *op, uint8_t slot)
 	co_send_to(op->sh, bit8(slot), &s);
 }
 
+/* A retransmission goes to the node, which is the judge of its disk. */
+static void send_read(struct co_op *op, struct xbd_send *s)
+{
+	const struct read_attempt *a = &op->read.attempt;
+	struct co *co = op->sh->co;
+
+	s->sender = op->read.from;
+	if (a->path->is_local && !a->tries && co->effects.read_directly &&
+	    co->effects.read_directly(co->ctx, op->read.node, s))
+		return;
+	co->n.indirect_reads += a->path->is_local;
+	co_send_to(op->sh, bit8(op->read.from), s);
+}
+
 static bool request_data(struct co_op *op, struct xbd_send *s)
 {
 	struct co *co = op->sh->co;
@@ -50,7 +64,7 @@ static bool request_data(struct co_op *op, struct xbd_send *s)
 
 		s->block = op->block + first_bit(run);
 		s->count = (uint16_t)count_bits(run);
-		co_send_to(op->sh, bit8(op->read.from), s);
+		send_read(op, s);
 	}
 	return true;
 }

@@ -39,12 +39,16 @@ int cache_alloc(struct store *st)
 	t->frames_max = (uint32_t)min_u64(max, count_possible_pages(st));
 	cache_set_limits(st);
 	t->frames = st_alloc(st, (uint64_t)t->frames_max * sizeof(*t->frames));
-	/* not touched before a page is there, so that a small store takes little */
-	t->pages_memory = st_alloc(st, (t->frames_max + 1ull) * FMT_PAGE);
 	t->where = st_alloc(st, all * sizeof(*t->where));
 	list_init(&t->busy);
 	list_init(&t->starved);
-	if (!t->frames || !t->pages_memory || !t->where)
+	if (!t->frames || !t->where)
+		return -ENOMEM;
+	if (share_alloc(st))
+		return 0;
+	/* not touched before a page is there, so that a small store takes little */
+	t->pages_memory = st_alloc(st, (t->frames_max + 1ull) * FMT_PAGE);
+	if (!t->pages_memory)
 		return -ENOMEM;
 	t->pages = (struct fmt_table *)(((uintptr_t)t->pages_memory + FMT_PAGE - 1) / FMT_PAGE *
 					FMT_PAGE);
@@ -71,6 +75,8 @@ static void evict(struct store *st, struct frame *f)
 	XBD_ASSERT(!is_fixed(f) && f->ext != NO_EXTENT);
 	if (list_is_linked(&f->busy)) /* only with a rule switched off */
 		list_remove(&f->busy);
+	if (STORE_RULE(DIRECT_EVICT))
+		(void)share_withdraw(st, f);
 	*cache_where(st, f->ext, f->page) = f->deltas;
 	f->ext = NO_EXTENT;
 	f->deltas = 0;

@@ -232,6 +232,8 @@ void extents_drop(struct store *st, struct shard *sh)
 		x = &t->extents[ext - 1];
 		XBD_ASSERT(x->shard == sh->index + 1);
 		sh->page.ext[i] = 0;
+		if (STORE_RULE(DIRECT_DROP))
+			share_withdraw_extent(st, ext - 1);
 		for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++)
 			region_set_bad(st, ext - 1, r, false);
 		/* its pages are still read, to free their slots; so a checkpoint that has begun to

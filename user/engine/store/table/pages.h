@@ -26,6 +26,7 @@
 
 #include "base/bitmap.h"
 #include "engine/store/internal.h"
+#include "engine/store/shared.h"
 #include "engine/store/table/map.h"
 
 #define PAGE_BITS (FMT_EXT_PAGES / 64)
@@ -124,13 +125,15 @@ struct frame {
 	bool frozen : 1;  /* until the checkpoint has written it; its header has its LSN */
 	bool written : 1; /* the checkpoint has taken its last copy; it is still busy */
 	bool merging : 1; /* the checkpoint replaces its chain */
+	bool offered : 1; /* to the exports of this host */
 };
 
 struct tables {
 	struct extent *extents;
 	struct frame *frames;
 	struct fmt_table *pages; /* one for each frame */
-	void *pages_memory;
+	void *pages_memory;	 /* NULL = they are shared */
+	struct shared_tables shared;
 	uint32_t *where; /* by table page: FRAME_BIT | number of its frame, or its newest delta */
 	uint32_t *ahead; /* opening: by table page, how far its LSN is beyond the checkpoint's */
 	struct deltas deltas;
@@ -309,6 +312,38 @@ static inline bool page_is_known(const struct extent *x, uint32_t page)
 	       bitmap_test(x->packed, page);
 }
 void page_make(const struct store *st, const struct extent *x, uint32_t page, struct fmt_table *t);
+
+/* --- share.c --- */
+/* False: the pages are not shared. */
+bool share_alloc(struct store *st);
+/* The frame has no deltas. `page` counts from the start of the shard. */
+void share_offer(const struct store *st, struct frame *f, uint32_t shard, uint32_t page);
+void share_withdraw_extent(const struct store *st, uint32_t ext);
+
+static inline void share_turn(const struct store *st, struct frame *f)
+{
+	uint64_t *turn = &st->tables->shared.frame[f - st->tables->frames].turn;
+
+	f->offered = !f->offered;
+	__atomic_store_n(turn, *turn + 1, __ATOMIC_RELEASE);
+	__atomic_thread_fence(__ATOMIC_RELEASE);
+}
+
+/* Before a page changes, gets a delta or loses its frame. f may be NULL. Was it offered? */
+static inline bool share_withdraw(const struct store *st, struct frame *f)
+{
+	if (!f || !f->offered)
+		return false;
+	share_turn(st, f);
+	return true;
+}
+
+/* The page that was just withdrawn has changed in its frame. */
+static inline void share_renew(const struct store *st, struct frame *f)
+{
+	XBD_ASSERT(!f->offered && !f->deltas);
+	share_turn(st, f);
+}
 
 /* --- copies.c --- */
 /* This copy is damaged, the other one is not: the next checkpoint writes both, this one first;

@@ -41,6 +41,8 @@ uint32_t table_find_run(const struct store *st, const struct shard *sh, uint32_t
 		return n;
 	}
 	s.frame->used = true;
+	if (!s.frame->offered && st->tables->shared.head)
+		share_offer(st, s.frame, sh->page.shard, fmt_page_of(st->super, block));
 	t = cache_page(st, s.frame);
 	for (; n < s.count; n++)
 		e[n] = entry_get(st->super, t, s.first + n);
@@ -91,6 +93,7 @@ write_span(struct store *st, const struct shard *sh, uint32_t block, uint32_t co
 {
 	const struct span s = find_span(st, sh, block, count);
 	struct extent *x;
+	bool was_offered;
 	uint32_t n;
 
 	if (!s.frame || !s.frame->counted || s.frame->frozen || keep_cuts(st, s.ext))
@@ -98,7 +101,10 @@ write_span(struct store *st, const struct shard *sh, uint32_t block, uint32_t co
 	x = &st->tables->extents[s.ext];
 	XBD_ASSERT(x->shard == sh->index + 1 &&
 		   x->index == fmt_page_of(st->super, block) / FMT_EXT_PAGES);
+	was_offered = STORE_RULE(DIRECT_WRITE) && share_withdraw(st, s.frame);
 	n = replace_older(st, &s, *e, crc);
+	if (was_offered)
+		share_renew(st, s.frame);
 	bitmap_set(x->dirty, s.page);
 	st->tables->changes += n;
 	s.frame->changed = true;

@@ -365,6 +365,8 @@ static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t co
 			const struct entry *e, unsigned how)
 {
 	uint32_t page = in / fmt_entries(st->super), first = in % fmt_entries(st->super);
+	const bool was_offered =
+		STORE_RULE(DIRECT_CHANGE) && share_withdraw(st, cache_find(st, ext, page));
 	struct fmt_table *t = table_begin_change(st, ext, page, count);
 	const struct keeper to = {keep_cuts(st, ext), ext, page,
 				  .frame = cache_find(st, ext, page)};
@@ -373,6 +375,8 @@ static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t co
 		add_delta(st, ext, in, count, e, how);
 	for (uint32_t i = 0; t && i < count; i++)
 		set_entry(st, &to, t, first + i, e, how);
+	if (t && was_offered)
+		share_renew(st, to.frame);
 }
 
 void table_change(struct store *st, struct shard *sh, uint32_t block, uint32_t count,

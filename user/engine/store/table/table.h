@@ -11,6 +11,7 @@
  *   run.c      look-ups and writes of consecutive blocks
  *   table.c    entries: what a block is, and its changes
  *   cache.c    the pages that are in memory
+ *   share.c    those that exports may use for direct reads
  *   copies.c   which copy of a page counts
  *   delta.c    changes of blocks whose pages are not
  *   keep.c     versions that lose, but that a cut sees

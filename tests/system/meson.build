@@ -31,6 +31,11 @@ system_tests = [
         'nvme_clients_outlive_faults', ['6.12', nvme_steps, 'rekey', 'tls', 'reboot']],
     ['full', 1600, ['alone', 'packages'], 'nvme_clients_outlive_faults_6.1',
         'nvme_clients_outlive_faults', ['6.1', nvme_steps, 'device']],
+    ['default', 300, [], 'direct_reads_outlive_their_node'],
+    ['full', 900, ['alone', 'packages'], 'busy_nvme_clients_spread_over_workers',
+        'nvme_clients_outlive_faults', ['6.12', 'busy']],
+    ['full', 1000, ['alone', 'packages'], 'busy_devices_spread_over_workers_6.12', 'busy_devices_spread_over_workers', ['6.12']],
+    ['full', 1000, ['alone', 'packages'], 'busy_devices_spread_over_workers_6.1', 'busy_devices_spread_over_workers', ['6.1']],
     ['full', 1600, ['alone', 'packages'], 'nvme_clients_reboot_and_lose_networks_6.12',
         'nvme_clients_outlive_faults', ['6.12', 'strays', 'absent_cluster', 'two_networks', 'reboots']],
     ['full', 1600, ['alone', 'packages'], 'nvme_clients_reboot_and_lose_networks_6.1',
@@ -425,3 +430,4 @@ executable('store_edit', 'store_edit.c', dependencies: store)
 shared_module('faulty_driver', 'faulty_driver.c', name_prefix: '', override_options: 'b_sanitize=none',
     dependencies: dep_xdp.partial_dependency(compile_args: true))
 executable('vhost_guest', 'vhost_guest.c', dependencies: dependency('threads'))
+shared_module('busy_host', 'busy_host.c', name_prefix: '', override_options: 'b_sanitize=none')

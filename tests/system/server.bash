@@ -34,6 +34,15 @@ server_prepare() {
 	net_add_host 3
 }
 
+# server_add_program NAME [FILE...]: from this machine, with its libraries. The VM has the same Debian.
+server_add_program() {
+	local program file
+	program=$(command -v "$1")
+	for file in "$program" "${@:2}" $(ldd "$program" | grep -o '/[^ :]*\.so[^ :]*'); do
+		[[ -e $root$file || ! -e $file ]] || install -D "$file" "$root$file"
+	done
+}
+
 server() {
 	vm_run "$@"
 }

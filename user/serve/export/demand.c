@@ -8,6 +8,7 @@
 #define LINGER_NS   (5 * NS_S)
 #define CATCH_UP_NS (60 * NS_S) /* then the manager or the next client resyncs it */
 #define RECOVERY_NS (60 * NS_S) /* until a silent owner has surely been replaced */
+#define RECLAIM_NS  (60 * NS_S) /* a host that keeps failing gets no volumes back */
 #define DELAY_NS    NS_S
 #define SETTLE_NS   (5 * NS_S) /* until the open volume has followed its record */
 
@@ -65,7 +66,7 @@ static enum demand_action begin_move(struct demand *d, const struct demand_facts
 {
 	if (f->phase == DEMAND_CLOSING)
 		return DEMAND_NOTHING;
-	if (!demand_is_open(f->phase) || f->has_device || f->has_remote_clients)
+	if (!demand_is_open(f->phase) || f->has_device || f->has_remote_nbd)
 		return DEMAND_STAY;
 	d->is_moving = true;
 	return DEMAND_PARK;
@@ -79,6 +80,21 @@ static enum demand_action end_move(struct demand *d)
 	return DEMAND_STAY;
 }
 
+/* Only once in each opening, so that an operator's handover stands. */
+static bool reclaims(struct demand *d, const struct demand_facts *f, uint64_t now)
+{
+	if (f->phase == DEMAND_SERVING || d->reclaims_ns == UINT64_MAX)
+		d->reclaims_ns = UINT64_MAX;
+	else if (f->phase == DEMAND_WATCHING && f->is_preferred && f->has_paths)
+		d->reclaims_ns = d->reclaims_ns ?: now + RECLAIM_NS;
+	else
+		d->reclaims_ns = 0;
+	if (!d->reclaims_ns || now < d->reclaims_ns)
+		return false;
+	d->reclaims_ns = UINT64_MAX;
+	return true;
+}
+
 static enum demand_action pass_second(struct demand *d, const struct demand_facts *f, uint64_t now)
 {
 	d->is_overdue = false;
@@ -87,6 +103,8 @@ static enum demand_action pass_second(struct demand *d, const struct demand_fact
 		return DEMAND_NOTHING;
 	if (f->is_outgrown && f->has_paths && !f->has_device)
 		return DEMAND_CLOSE;
+	if (reclaims(d, f, now))
+		return DEMAND_RECLAIM;
 	if (is_in_use(f) || f->is_summoned) {
 		d->used_ns = now;
 		return GUARD(DELAY_IS_REPORTED, f->has_waiters) &&

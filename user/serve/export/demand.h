@@ -23,11 +23,12 @@ struct demand_facts {
 	enum demand_phase phase;
 	bool is_snapshot;
 	bool has_clients;
-	bool has_waiters;	 /* connections that it has not adopted yet */
-	bool has_device;	 /* which is bound to this process */
-	bool has_remote_clients; /* of the portal: they cannot be parked */
-	bool has_paths;		 /* of NVMe, which learn a new size only by a new connection */
-	bool has_vacated;	 /* for a command, which may delete or rename it */
+	bool has_waiters;    /* connections that it has not adopted yet */
+	bool has_device;     /* which is bound to this process */
+	bool has_remote_nbd; /* clients of the portal: they cannot be parked, and have one path */
+	bool has_paths;	     /* of NVMe, which learn a new size only by a new connection */
+	bool is_preferred;   /* it is published to one client, and this host is its first standby */
+	bool has_vacated;    /* for a command, which may delete or rename it */
 	bool is_summoned;
 	bool is_outgrown;    /* only a new opening gets its recorded size */
 	bool is_catching_up; /* a replica or the book */
@@ -61,6 +62,7 @@ enum demand_action {
 	DEMAND_PARK,
 	DEMAND_STAY, /* as the reply to an order */
 	DEMAND_REPORT_DELAY,
+	DEMAND_RECLAIM, /* request the volume from its owner */
 	/* For the connections whose name was looked up. */
 	DEMAND_ADMIT,
 	DEMAND_REFUSE,
@@ -74,6 +76,7 @@ struct demand {
 		waits_since_ns; /* the first tick with waiters since the last admission; 0 = none */
 	uint64_t recovers_until_ns; /* 0 = it has had an owner since it was left open */
 	uint64_t settles_until_ns;  /* for a change that a look-up has shown; 0 = none has */
+	uint64_t reclaims_ns;	    /* 0 = it is no candidate; UINT64_MAX = it has had its turn */
 	bool had_client;
 	bool is_overdue; /* at the last tick, only a resync has kept it open */
 	bool is_moving;

@@ -66,7 +66,8 @@ static const char *const news_words[NEWS_KINDS] = {"closed", "stays", "returned"
 	X(json, paths, "paths", OPTIONAL)                                                          \
 	X(number, confirmed, "confirmed", OPTIONAL)                                                \
 	X(number, percent, "percent", OPTIONAL)                                                    \
-	X(json, active, "active", OPTIONAL)
+	X(json, active, "active", OPTIONAL)                                                        \
+	X(flag, needs_restart, "needs_restart", OPTIONAL)
 PARCEL_OBJECT(news, NEWS_FIELDS)
 
 /* n: it is none of them. */

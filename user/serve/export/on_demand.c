@@ -56,15 +56,25 @@ static void run_tick(struct link *l, uint64_t now)
 	uint64_t cpu_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 	uint64_t percent = (cpu_ns - l->cpu_ns) * 100 / (now - l->ticked_ns);
 	json_auto_t *active = json_array();
+	bool has_device = false, may_restart = true;
 
 	l->ticked_ns = now;
 	l->cpu_ns = cpu_ns;
 	if (list_is_empty(&l->worker->volumes)) /* or the first client would wait for that */
 		meta_preload(l->worker->cfg.conf->meta);
-	FOR_WORKER_VOLUMES (v, l->worker)
-		if (on_demand_tick(v) && percent >= BUSY_PERCENT)
+	FOR_WORKER_VOLUMES (v, l->worker) {
+		if (on_demand_tick(v) && percent >= BUSY_PERCENT) {
 			json_array_append_new(active, json_string(v->name));
-	on_demand_post(l, NEWS_LOAD, (struct news){.percent = percent, .active = active}, NULL);
+			has_device = has_device || on_demand_has_device(v);
+		}
+		may_restart =
+			may_restart && percent >= BUSY_PERCENT && on_demand_survives_restart(v);
+	}
+	on_demand_post(l, NEWS_LOAD,
+		       (struct news){.percent = percent,
+				     .active = active,
+				     .needs_restart = has_device && may_restart},
+		       NULL);
 }
 
 /* What was sent before the shutdown of the channel is still read, and returned. */

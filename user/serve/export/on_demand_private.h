@@ -24,6 +24,9 @@ void on_demand_open(struct link *l, const struct order *order, struct parcel *p)
 void on_demand_handle(struct worker_volume *v, enum demand_event event);
 /* Once a second. Returns whether it has had many requests. */
 bool on_demand_tick(struct worker_volume *v);
+/* It must be open. */
+bool on_demand_has_device(const struct worker_volume *v);
+bool on_demand_survives_restart(const struct worker_volume *v);
 /* See struct worker_demand. */
 void on_demand_end(void *link, struct worker_volume *v, int err);
 

@@ -9,6 +9,7 @@
 #include "serve/export/on_demand_private.h"
 
 #define MOVE_MS	     200u
+#define STALLED_NS   (500 * NS_MS)
 #define ACTIVE_PARTS 50u /* in a tick */
 #define AGAIN_NS     (50 * NS_MS)
 
@@ -98,7 +99,7 @@ static struct demand_facts observe(struct worker_volume *v)
 	struct demand_facts f = {.phase = find_phase(v),
 				 .is_snapshot = strchr(v->name, '@'),
 				 .has_waiters = intake_has_clients(&v->demand.intake),
-				 .has_remote_clients = json_array_size(v->demand.paths)};
+				 .has_remote_nbd = v->demand.has_remote_nbd};
 	uint64_t now = daemon_now(&v->worker->daemon);
 	const struct volume *vol;
 	struct mapped_device d;
@@ -111,6 +112,8 @@ static struct demand_facts observe(struct worker_volume *v)
 	f.has_clients = export_has_connections(v->export);
 	f.has_device = export_look_up_device(v->export, &d);
 	f.has_paths = !list_is_empty(&vol->blk.paths);
+	f.is_preferred =
+		vol->cfg->standby_named && !vol->cfg->standby_rank && !v->demand.grants.is_shared;
 	f.has_vacated = vol->stands_by && now < vol->handover.away_until;
 	f.is_summoned = now < vol->summoned_until;
 	f.is_outgrown = vol->is_outgrown;
@@ -181,6 +184,11 @@ void on_demand_handle(struct worker_volume *v, enum demand_event event)
 		break;
 	case DEMAND_REPORT_DELAY:
 		report_delay(v, facts.phase);
+		break;
+	case DEMAND_RECLAIM:
+		log_info("this host is its first standby: requesting the volume");
+		v->export->vol.summoned_until = now + VOLUME_SUMMON_MS * NS_MS;
+		loop_task_wake(&v->task);
 		break;
 	case DEMAND_ADMIT:
 		intake_admit_named(&v->demand.intake);
@@ -271,10 +279,16 @@ static void apply_grants(struct worker_volume *v)
 	if (!d->grants.clients)
 		return;
 	paths = json_array();
+	d->has_remote_nbd = false;
 	if (v->export)
-		FOR_FRONTENDS (f, v->export)
+		FOR_FRONTENDS (f, v->export) {
+			const size_t before = json_array_size(paths);
+
 			is_drained &= !f->ops->apply_grants ||
 				      f->ops->apply_grants(f->state, &d->grants, paths);
+			d->has_remote_nbd |=
+				f->ops != &nvme_frontend && json_array_size(paths) > before;
+		}
 	/* A path that dies later, as without a quorum, is no revoked one. */
 	if (!is_drained && d->confirmed != confirmed)
 		confirmed = 0;
@@ -369,4 +383,19 @@ bool on_demand_tick(struct worker_volume *v)
 		v->demand.parts += stats ? stats->parts : 0;
 	}
 	return v->demand.parts >= before + ACTIVE_PARTS;
+}
+
+bool on_demand_has_device(const struct worker_volume *v)
+{
+	struct mapped_device d;
+
+	return export_look_up_device(v->export, &d);
+}
+
+/* A stop closes the connections that cannot be parked, and those whose requests do not end. */
+bool on_demand_survives_restart(const struct worker_volume *v)
+{
+	return !v->demand.has_remote_nbd &&
+	       !(demand_is_open(find_phase(v)) &&
+		 blk_oldest_ns(&v->export->vol.blk, daemon_now(&v->worker->daemon)) > STALLED_NS);
 }

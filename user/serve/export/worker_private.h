@@ -30,6 +30,7 @@ struct volume_demand {
 	uint64_t serial;	  /* of the last order "open" */
 	struct grants grants;	  /* with a reference; no `clients` = it was never published */
 	json_t *paths;		  /* as last reported */
+	bool has_remote_nbd;	  /* among them */
 	uint64_t confirmed;	  /* likewise */
 	uint64_t parts;		  /* of requests, at the last tick */
 	bool was_open, is_parked; /* its last export */

@@ -52,6 +52,10 @@ struct assignment_effects assignment_step(struct assignment *a, const struct ass
 		a->next_worker = e->worker;
 		return no_effects;
 	}
+	if (e->kind == ASSIGNMENT_REDIRECTED) {
+		a->next_worker = e->worker;
+		return no_effects;
+	}
 	if (a->state == ASSIGNMENT_CLOSED || e->worker != a->worker)
 		return no_effects;
 	a->state = ASSIGNMENT_OPEN;

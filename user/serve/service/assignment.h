@@ -30,6 +30,7 @@ struct assignment_event {
 	enum {
 		ASSIGNMENT_SENT_OPEN,
 		ASSIGNMENT_SENT_LEAVE, /* `worker` is the one that it moves to, or 0 */
+		ASSIGNMENT_REDIRECTED, /* likewise, because its worker was told to end */
 		ASSIGNMENT_STAYS,
 		ASSIGNMENT_HAS_CLOSED,
 		ASSIGNMENT_WORKER_ENDED,

@@ -214,19 +214,41 @@ static void measure_cpus(struct service *s)
 				   (s->cpu_ticks.total - before.total));
 }
 
-static void move_half(struct service *s, const json_t *active, struct service_worker *from,
+static void redirect(struct offer *o, const struct service_worker *to)
+{
+	offer_handle(o, (struct assignment_event){.kind = ASSIGNMENT_REDIRECTED,
+						  .worker = worker_number(o->service, to)});
+}
+
+/* A ublk device is bound to its process until that ends, so then a successor gets the other half.
+ */
+static void move_half(struct service *s, const struct news *news, struct service_worker *from,
 		      struct service_worker *to)
 {
+	const struct service_worker *successor = news->needs_restart ? start_worker(s, 0) : NULL;
+	const json_t *active = news->active;
+
 	log_info("worker %s is busy: moving %zu of its volumes to worker %s", WORKER_NAME(s, from),
 		 json_array_size(active) / 2, WORKER_NAME(s, to));
 	s->relieve_at = service_now(s) + RELIEF_NS;
 	to->used_ns = service_now(s);
+	FOR_OFFERS (o, s)
+		if (successor && offer_worker(o) == from)
+			redirect(o, successor);
 	for (size_t i = 1; i < json_array_size(active); i += 2) {
 		struct offer *o = offer_find(s, json_string_value(json_array_get(active, i)) ?: "");
 
-		if (o && offer_worker(o) == from)
+		if (!o || offer_worker(o) != from)
+			continue;
+		if (successor)
+			redirect(o, to);
+		else
 			workers_order_leave(o, ORDER_MOVE, worker_number(s, to));
 	}
+	if (!successor)
+		return;
+	log_info("it has mapped volumes, so worker %s replaces it", WORKER_NAME(s, successor));
+	workers_dismiss(from);
 }
 
 void workers_note_load(struct service *s, struct service_worker *w, const struct news *news)
@@ -248,7 +270,7 @@ void workers_note_load(struct service *s, struct service_worker *w, const struct
 	if (service_now(s) >= s->relieve_at && index != POLICY_NO_WORKER)
 		to = index == POLICY_NEW_WORKER ? start_worker(s, 0) : g.at[index];
 	if (to)
-		move_half(s, news->active, w, to);
+		move_half(s, news, w, to);
 }
 
 void workers_dismiss(struct service_worker *w)

@@ -107,12 +107,33 @@ static void a_move_gets_one_reply(void **state)
 
 	EXPECT(&d, 0, MOVE, STAY, DEMAND_OPENING);
 	EXPECT(&d, 0, MOVE, STAY, DEMAND_SERVING, .has_device = true);
-	EXPECT(&d, 0, MOVE, STAY, DEMAND_SERVING, .has_remote_clients = true);
+	EXPECT(&d, 0, MOVE, STAY, DEMAND_SERVING, .has_remote_nbd = true);
 	EXPECT(&d, 0, MOVE, NOTHING, DEMAND_CLOSING);
 	EXPECT(&d, 0, RESUMED, NOTHING, DEMAND_SERVING);
 	EXPECT(&d, 0, MOVE, PARK, DEMAND_SERVING, .has_clients = true);
 	EXPECT(&d, 1, RESUMED, STAY, DEMAND_SERVING);
 	EXPECT(&d, 1, RESUMED, NOTHING, DEMAND_SERVING);
+}
+
+static void the_first_standby_reclaims_once_after_a_minute_with_a_path(void **state)
+{
+#define CANDIDATE .is_preferred = true, .has_paths = true, .has_clients = true
+	struct demand d = {0}, former_owner = {0};
+
+	EXPECT(&d, 1, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&d, 30, TICK, NOTHING, DEMAND_BLIND, CANDIDATE);
+	EXPECT(&d, 70, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&d, 140, TICK, NOTHING, DEMAND_WATCHING, .is_preferred = true, .has_clients = true);
+	EXPECT(&d, 141, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&d, 210, TICK, NOTHING, DEMAND_WATCHING, .has_paths = true, .has_clients = true);
+	EXPECT(&d, 211, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&d, 270, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&d, 271, TICK, RECLAIM, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&d, 272, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&d, 400, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&former_owner, 1, TICK, NOTHING, DEMAND_SERVING, CANDIDATE);
+	EXPECT(&former_owner, 2, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
+	EXPECT(&former_owner, 99, TICK, NOTHING, DEMAND_WATCHING, CANDIDATE);
 }
 
 static void connections_that_wait_for_long_are_reported(void **state)
@@ -179,6 +200,7 @@ int main(void)
 		cmocka_unit_test(it_gives_way_unless_it_is_used),
 		cmocka_unit_test(a_take_over_replaces_only_an_unused_watcher),
 		cmocka_unit_test(a_move_gets_one_reply),
+		cmocka_unit_test(the_first_standby_reclaims_once_after_a_minute_with_a_path),
 		cmocka_unit_test(connections_that_wait_for_long_are_reported),
 		cmocka_unit_test(a_new_client_waits_a_while_for_the_new_size),
 		cmocka_unit_test(an_unused_volume_gives_its_name_up),

@@ -88,6 +88,7 @@ static void note_flushes(const char *device, char *result)
 static void flushes_are_skipped_only_after_durable_writes(void **state)
 {
 	char name[32], opened[] = "??", unnoticed[] = "?", noticed[] = "??", disabled[] = "???";
+	char preferred[] = "??";
 	int held, err;
 
 	io_disk_close(disk);
@@ -113,7 +114,11 @@ static void flushes_are_skipped_only_after_durable_writes(void **state)
 	assert_true(strchr("bf", unnoticed[0])); /* b, unless the test stalled for a second */
 	disk->cache.checked_at -= NS_S;
 	note_flushes(name, noticed);
-	assert_string_equal(noticed, "ff");
+	assert_string_equal(noticed, "bf"); /* the first write still had RWF_DSYNC */
+	disk->cache.choice = (struct commit_choice){.prefers_sync = true};
+	note_flushes(name, preferred);
+	assert_string_equal(preferred, "bb");
+	disk->cache.choice = (struct commit_choice){0};
 
 	assert_true(set_write_cache(name, "write through"));
 	disk->cache.checked_at = loop_now(&loop) - NS_S;

@@ -149,7 +149,7 @@ def sharing():
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as local:
         print("write 0 4k", file=local.stdin, flush=True)
         assert "wrote" in local.stdout.readline()
-        xbd("volume publish both one --nqn nqn.2014-08.org.example:one", "stop its clients there")
+        xbd("volume publish both one --nqn nqn.2014-08.org.example:one", ", or add --shared if")
     one = publish("both", "one", create=None)
     assert sorted(address for _, address in discover(H2, one)) == [H1, H2]
     assert "is published to client one" in local_io("both", "read 0 4k").stderr

@@ -124,7 +124,7 @@ static void pass_result(const struct local_reader *to, const struct xbd_send *re
 bool volume_read_directly(void *volume, uint32_t node, const struct xbd_send *request)
 {
 	struct volume *vol = volume;
-	const struct xbd_uuid *uuid = &vol->node[node].store;
+	const struct xbd_uuid *uuid = &vol->addresses.node[node].store;
 	struct local_store *s;
 
 	if (!vol->hub->conf->export.direct_reads)
@@ -144,7 +144,8 @@ static const char *explain_absence(const struct volume *vol)
 	if (!vol->hub->conf->export.direct_reads)
 		return "export.direct_reads is off";
 	for (uint32_t node = 0; node < vol->nnodes; node++) {
-		const struct local_store *s = find_store(vol->hub, &vol->node[node].store);
+		const struct local_store *s =
+			find_store(vol->hub, &vol->addresses.node[node].store);
 		const char *why = !s ? NULL : s->disk ? local_disk_explain(s->disk) : s->why;
 
 		if (why)

@@ -9,7 +9,7 @@
 #include <sys/mman.h>
 
 #include "engine/direct/direct.h"
-#include "engine/store/internal.h"
+#include "engine/store/table/pages.h"
 #include "rig.h"
 
 #define SHARD 7u
@@ -281,6 +281,30 @@ static void a_wrong_index_finds_nothing(void **state)
 	assert_false(begin(0, 1));
 }
 
+static void a_full_bucket_gives_up_one_page(void **state)
+{
+	const uint64_t key = shared_key(SHARD, 0);
+	uint32_t offered = 0;
+	struct frame *f;
+
+	for (uint32_t page = 1; page <= SHARED_WAYS; page++)
+		put(page * PAGE, 1);
+	/* Offer the frames under keys that collide. */
+	f = rig.st->tables->frames;
+	for (uint32_t i = 0; i <= SHARED_WAYS; i++)
+		(void)share_withdraw(rig.st, &f[i]);
+	for (uint32_t i = 0, page = 0; i <= SHARED_WAYS; page++)
+		if (shared_bucket(&store.tables, shared_key(SHARD, page)) ==
+		    shared_bucket(&store.tables, key))
+			share_offer(rig.st, &f[i++], SHARD, page);
+	for (uint32_t i = 0; i < SHARED_WAYS; i++)
+		offered |= 1u << (shared_bucket(&store.tables, key)[i] - 1);
+	for (uint32_t i = 0; i <= SHARED_WAYS; i++)
+		assert_int_equal(f[i].offered, offered >> i & 1);
+	assert_true(f[SHARED_WAYS].offered);
+	assert_int_equal(__builtin_popcount(offered), SHARED_WAYS);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -296,6 +320,7 @@ int main(void)
 		TEST(errors_pause_direct_reads_for_ever_longer),
 		TEST(foreign_memory_is_refused),
 		TEST(a_wrong_index_finds_nothing),
+		TEST(a_full_bucket_gives_up_one_page),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

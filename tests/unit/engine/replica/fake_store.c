@@ -120,6 +120,10 @@ void store_update_reserve(struct store *st)
 {
 }
 
+void store_admit_direct(struct store *st, uint32_t shard, uint32_t epoch, uint8_t slot)
+{
+}
+
 void store_hold_journal(struct store *st, uint32_t writes)
 {
 	st->held_for = writes;

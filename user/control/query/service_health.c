@@ -197,8 +197,13 @@ static enum verdict check_service(struct check *c)
 		return CONCLUDE(c, SERVICE_IS_AWAITED,
 				"its export service has stopped and has not started again, so "
 				"clients there wait");
-	if (q.err != -ECONNREFUSED)
+	if (q.err == -ENOENT)
 		return SERVICE_IS_FINE;
+	/* io_uring keeps the socket of a process that has ended open for a moment. */
+	if (q.err != -ECONNREFUSED)
+		return CONCLUDE(c, SERVICE_IS_AWAITED,
+				"its export service closes connections without a response, so "
+				"clients there cannot use volumes");
 	return CONCLUDE(c, SERVICE_HAS_DIED,
 			"its export service has crashed and left %s behind, so clients there "
 			"cannot use volumes",

@@ -88,13 +88,30 @@ bool rstore_rot(struct mdisk *d, unsigned shard, uint32_t block)
 	return true;
 }
 
+/* The disk may lack the version that was asked for, while another block has equal content. */
+static bool holds_other_block(const struct mdisk *d, uint32_t page, unsigned shard, uint32_t block)
+{
+	const struct sim *s = d->sim;
+
+	for (uint32_t n = 0; n < s->opt.blocks; n++) {
+		const unsigned k = n >= s->chk.boundary;
+		const uint32_t other = s->first_block + n - s->shard_base[k];
+		const struct mblock *b = mdisk_block(d, k, other);
+
+		if ((k != shard % SHARDS_MAX || other != block) && b && b->crc &&
+		    holds_version(d, page, k, other, b))
+			return true;
+	}
+	return false;
+}
+
 bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
 			const struct xbd_list_entry *e)
 {
 	const struct mblock b = {.ver = e->ver, .crc = e->crc};
 	uint32_t page = find_unique(d, shard, block, &b);
 
-	if (page == d->fd->npages)
+	if (page == d->fd->npages || holds_other_block(d, page, shard, block))
 		return false;
 	fdisk_rot(d->fd, page);
 	d->fd->page[page].hit = true; /* see rstore_damage() */

@@ -43,7 +43,9 @@ static int check_existing(struct op *op, const struct mirror_volume *source)
 	if (!err && uuid_zero(&source->base) &&
 	    (meta_is_clone(v) || copies_used_in_all(&c) > BOOK_BLOCKS))
 		return fail_taken(op->cl, v->name, "has data, but no snapshot of the primary");
-	if (!err && (v->encrypted != source->encrypted || v->size > source->size ||
+	/* As in a round, a copy may be larger: it has zeroes beyond the common snapshot. */
+	if (!err && (v->encrypted != source->encrypted ||
+		     (v->size > source->size && uuid_zero(&source->base)) ||
 		     padding_of(&v->uuid) != padding_of(&source->uuid) ||
 		     sector_size_of(&v->uuid) != sector_size_of(&source->uuid)))
 		return fail_taken(op->cl, v->name, "differs in size, sector size or encryption");

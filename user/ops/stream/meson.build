@@ -5,5 +5,5 @@ lib_stream_format = static_library('xbd_stream_format', stream_format_src,
 stream_format = declare_dependency(link_with: lib_stream_format, include_directories: inc,
     dependencies: [config, dep_crypto])
 
-ops_src += files('abort.c', 'admit.c', 'changes.c', 'compare.c', 'keys.c', 'pipe.c', 'receive.c', 'send.c', 'target.c',
-    'verify.c')
+ops_src += files('abort.c', 'admit.c', 'changes.c', 'compare.c', 'keys.c', 'layers.c', 'pipe.c', 'receive.c', 'send.c',
+    'target.c', 'verify.c')

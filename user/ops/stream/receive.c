@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "base/guard.h"
 #include "base/minmax.h"
@@ -278,7 +279,7 @@ static int check_space(struct receiver *x, struct op *op)
 	if (op->v.nshards && receiving_read(op->cl, &op->nodes, &op->v, &note))
 		return 0;
 	bytes -= min_u64(bytes, note.done - min_u64(note.done, x->header->start));
-	return space_check_receive(op, bytes);
+	return space_check_receive(op, bytes, !x->r->layers);
 }
 
 static int create_volume(struct receiver *x)
@@ -360,6 +361,73 @@ int target_receive(struct target *target, struct pipe *pipe)
 	return err;
 }
 
+static int write_layer(struct receiver *x)
+{
+	struct stream_run run, piece;
+	int res = 0;
+
+	while (res >= 0 && (!is_complete(x) || x->target->count)) {
+		res = x->target->count + LAYERS_PIECES <= TARGET_WRITES ? parse_next(x, &run) : 0;
+		if (!res && (!is_complete(x) || x->target->count))
+			res = await_input(x);
+		while (res > 0 && layers_take(x->r->layers, &run, &piece))
+			target_write(x->target, &piece);
+	}
+	return res < 0 ? res : 0;
+}
+
+static int receive_layer(struct receiver *x)
+{
+	struct layers *l = x->r->layers;
+	struct stream *s = &x->t->stream;
+	int fd = l->open(l), err;
+
+	if (fd < 0)
+		return fd;
+	x->pipe = pipe_open(x->loop, fd, false);
+	err = stream_init(s) || !x->pipe ? cluster_fail_memory(x->t->cl) : read_header(x);
+	if (!err && memcmp(&s->header, &l->at[l->current], sizeof(s->header)))
+		err = cluster_fail(x->t->cl, -XBD_ESTALE, "its file was replaced meanwhile");
+	err = err ?: write_layer(x);
+	l->is_damaged = err && (*s->why || (x->pipe && x->pipe->err));
+	stream_free(s);
+	pipe_close(x->pipe);
+	x->pipe = NULL;
+	close(fd);
+	return err;
+}
+
+static int store_keys(struct receiver *x, const struct xbd_book_keys *keys)
+{
+	struct ledger_receive change = {
+		.change.kind = &ledger_receive_kind, .note = x->note, .keys = *keys};
+
+	return target_change(x->target, &change.change);
+}
+
+/* The note never advances, since the blocks come in no order. */
+static int receive_layers(struct receiver *x)
+{
+	struct layers *l = x->r->layers;
+	int err = layers_init(l) ? cluster_fail_memory(x->t->cl) : cluster_open(x->t->cl, false);
+
+	x->header = &l->merged;
+	err = err ?: create_volume(x) ?: open_target(x) ?: begin(x);
+	for (size_t i = 0; !err && i < l->nkeys; i++)
+		err = store_keys(x, &l->keys[i]);
+	for (size_t left = l->n; !err && left; left--) {
+		l->current = left - 1;
+		err = receive_layer(x);
+	}
+	layers_free(l);
+	if (err)
+		return err;
+	err = finish(x);
+	l->lacks_snapshot = err == -ENOSPC;
+	return l->lacks_snapshot ? target_store_note(x->target, &(struct xbd_book_receive){0})
+				 : err;
+}
+
 int stream_receive(struct receive *r)
 {
 	struct transfer *t = &r->transfer;
@@ -373,8 +441,12 @@ int stream_receive(struct receive *r)
 
 	if (err)
 		return err;
-	x.pipe = pipe_open(&loop, t->fd, false);
-	err = x.pipe ? run_receiver(&x) : cluster_fail_memory(t->cl);
+	if (r->layers) {
+		err = receive_layers(&x);
+	} else {
+		x.pipe = pipe_open(&loop, t->fd, false);
+		err = x.pipe ? run_receiver(&x) : cluster_fail_memory(t->cl);
+	}
 	target_close(x.target);
 	pipe_close(x.pipe);
 	loop_free(&loop);

@@ -9,14 +9,14 @@
  *	target.c    the open volume of a receive; keys.c: its keys
  *	changes.c   reads the blocks that differ between two snapshots
  *	pipe.c      the file descriptor, on the event loop
- *	format.c    sans-I/O: the writer and the parser
+ *	format.c    sans-I/O: the writer and the parser; layers.c: several streams as one
  */
 #ifndef XBD_STREAM_STREAM_H
 #define XBD_STREAM_STREAM_H
 
 #include "base/time.h"
 #include "ops/op.h"
-#include "ops/stream/format.h"
+#include "ops/stream/layers.h"
 #include "engine/health/ranges.h"
 #include "ops/volume/request.h"
 
@@ -66,11 +66,14 @@ int stream_send(struct transfer *t, const char *snapshot, const char *from, uint
 
 /* Reads `fd` to its end, with a receiver's checks of the format. Uses only cl->why. */
 int stream_verify(struct cluster *cl, int fd, struct stream *s);
+/* The same for only the header, which is then in *s. */
+int stream_read_header(struct cluster *cl, int fd, struct stream *s);
 
 struct receive {
 	struct transfer transfer;
 	struct volume_request request; /* for creating or growing the volume */
 	uint64_t input_bytes;	       /* 0 = unknown, as of a pipe */
+	struct layers *layers; /* or NULL; they replace transfer.fd, and create the volume */
 
 	/* Results. */
 	bool is_repeated;   /* the volume had the snapshot already */

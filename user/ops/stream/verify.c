@@ -31,6 +31,24 @@ static int parse_input(struct cluster *cl, int fd, struct stream *s, uint8_t *bu
 	return res ? cluster_fail(cl, res, "%s", s->why) : 0;
 }
 
+int stream_read_header(struct cluster *cl, int fd, struct stream *s)
+{
+	uint8_t bytes[sizeof(s->header) + XBD_STREAM_CHECK];
+	const ssize_t n = file_read_all(fd, bytes, sizeof(bytes));
+	struct stream_run run;
+	int res;
+
+	if (n < 0)
+		return FILE_FAIL(cl->why, (int)n, "read", "the stream");
+	if (stream_init(s)) {
+		stream_free(s);
+		return cluster_fail_memory(cl);
+	}
+	res = stream_parse(s, bytes, (size_t)n, &run) ?: stream_parse_eof(s, (size_t)n);
+	stream_free(s);
+	return res < 0 ? cluster_fail(cl, res, "%s", s->why) : 0;
+}
+
 int stream_verify(struct cluster *cl, int fd, struct stream *s)
 {
 	uint8_t *buffer = malloc(BUFFER_BYTES);

@@ -232,15 +232,16 @@ int space_check_rollback(struct op *op, const char *snapshot)
 /* --- receiving --- */
 
 /* A volume that is not thin may fill its own part of the reserve. */
-static uint64_t find_receive_reserve(const struct op *op, size_t node)
+static uint64_t find_receive_reserve(const struct op *op, size_t node, bool needs_snapshot)
 {
 	const struct node_live *live = &op->nodes.live[node];
 	uint64_t own = op->v.thin ? 0 : sum_on_node(op, node, NULL);
 
-	return max_u64(live->reserve - min_u64(live->reserve, own), live->blocks / SNAPSHOT_SHARE);
+	return max_u64(live->reserve - min_u64(live->reserve, own),
+		       needs_snapshot ? live->blocks / SNAPSHOT_SHARE : 0);
 }
 
-static int check_new_volume(struct op *op, uint64_t blocks)
+static int check_new_volume(struct op *op, uint64_t blocks, bool needs_snapshot)
 {
 	struct place_room *rooms = calloc(op->nodes.n + 1, sizeof(*rooms));
 	uint32_t n = 0;
@@ -251,7 +252,8 @@ static int check_new_volume(struct op *op, uint64_t blocks)
 	for (uint32_t i = 0; i < op->nodes.n; i++)
 		if (!op->nodes.node[i].witness && !op->nodes.node[i].drained)
 			rooms[n++] = (struct place_room){
-				min_u64(find_room(&op->nodes.live[i], find_receive_reserve(op, i)),
+				min_u64(find_room(&op->nodes.live[i],
+						  find_receive_reserve(op, i, needs_snapshot)),
 					blocks),
 				i};
 	room = n < op->v.replicas ? blocks : place_count_usable(rooms, n, op->v.replicas);
@@ -266,15 +268,16 @@ static int check_new_volume(struct op *op, uint64_t blocks)
 }
 
 /* A node gets at least the data that the shards on other nodes cannot hold. */
-int space_check_receive(struct op *op, uint64_t bytes)
+int space_check_receive(struct op *op, uint64_t bytes, bool needs_snapshot)
 {
 	uint64_t size = op->v.size / XBD_BLOCK_SIZE, blocks = min_u64(bytes / XBD_BLOCK_SIZE, size);
 	int err = reservation_begin(op);
 
 	if (!err && !op->v.nshards)
-		err = plan_name_drained(op->cl, check_new_volume(op, blocks));
+		err = plan_name_drained(op->cl, check_new_volume(op, blocks, needs_snapshot));
 	for (size_t i = 0; !err && i < op->nodes.n; i++)
 		err = check_fit(op, i, blocks - min_u64(blocks, size - sum_on_node(op, i, NULL)),
-				find_receive_reserve(op, i), "the receive", FREE_SPACE);
+				find_receive_reserve(op, i, needs_snapshot), "the receive",
+				FREE_SPACE);
 	return reservation_end(op, blocks, err);
 }

@@ -14,6 +14,6 @@ int space_check_node(struct op *op, const char *node, uint64_t blocks, const cha
 int space_check_flatten(struct op *op, const struct xbd_book_base *origin);
 int space_check_rollback(struct op *op, const char *snapshot);
 /* A stream with so much data. op->v has no shards if it is yet to be created. */
-int space_check_receive(struct op *op, uint64_t bytes);
+int space_check_receive(struct op *op, uint64_t bytes, bool needs_snapshot);
 
 #endif

@@ -5,12 +5,12 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "base/container.h"
 #include "base/json_items.h"
 #include "base/json_text.h"
 #include "ops/snapshot/schedule.h"
 #include "ops/unit.h"
 
-#define TIMER	    "xbd-backup.timer"
 #define EVERY_MIN_S 60u /* the period of the timer */
 
 static int read_time_of_day(struct cli *c, uint32_t *seconds)
@@ -42,9 +42,11 @@ static void start_timer(struct cli *c)
 
 	cli_copy_options(c, options);
 	if (*options || !unit_has_systemd())
-		cli_note(TIMER " was not started: run \"xbd backup run --due\" every minute");
-	else if (unit_run((const char *[]){"enable", "--now", TIMER, NULL}))
-		cli_note("no backup runs until \"systemctl enable --now " TIMER "\" succeeds");
+		cli_note(BACKUP_TIMER
+			 " was not started: run \"xbd backup run --due\" every minute");
+	else if (unit_run((const char *[]){"enable", "--now", BACKUP_TIMER, NULL}))
+		cli_note("no backup runs until \"systemctl enable --now " BACKUP_TIMER
+			 "\" succeeds");
 }
 
 static void warn_if_on_root(const char *directory)
@@ -163,52 +165,73 @@ static int list_named(struct cli *c, struct meta_backups *out)
 	return 0;
 }
 
-static int run_schedule(struct cli *c, const struct meta_backup *schedule, json_t *list)
+struct runs {
+	struct backup_timer timer;
+	struct cli *c;
+	json_t *list;
+	int status;
+};
+
+static void report_run(struct backup_timer *t, const struct meta_backup *schedule,
+		       const struct backup_result *r)
 {
-	struct backup b;
-	int err = backup_run(&c->cluster, &schedule->id, cmd_opt(&c->line, "full"), &b);
+	struct runs *all = container_of(t, struct runs, timer);
+	const struct backup *b = &r->backup;
+	struct cli *c = all->c;
 	json_t *o;
 
-	cluster_close(&c->cluster); /* a send may have left a read-only copy of the metadata */
-	if (err == -ERR_LOCKED && cmd_opt(&c->line, "due"))
-		return 0;
-	if (err)
-		return cli_error(c, err, "backup of %s: %s", strrchr(schedule->folder, '/') + 1,
-				 c->cluster.why);
-	if (!b.n)
-		return 0;
+	if (r->err && (r->err != -ERR_LOCKED || !cmd_opt(&c->line, "due")))
+		all->status = cli_error(c, r->err, "backup of %s: %s",
+					strrchr(schedule->folder, '/') + 1, r->why);
+	if (r->err || !b->n)
+		return;
 	c->cluster.has_changed = true;
-	o = backup_json(&b);
-	cli_print(c, "%s/%s: %s backup of %s, %s\n", schedule->folder, b.name,
-		  *b.base ? "incremental" : "full", NAMES_TEXT(json_object_get(o, "volumes")),
+	o = backup_json(b);
+	cli_print(c, "%s/%s: %s backup of %s, %s\n", schedule->folder, b->name,
+		  *b->base ? "incremental" : "full", NAMES_TEXT(json_object_get(o, "volumes")),
 		  SIZE_TEXT((uint64_t)json_integer_value(json_object_get(o, "bytes"))));
 	fflush(stdout);
 	PACK_INTO(o, "{s:s}", "folder", schedule->folder);
-	json_array_append_new(list, o);
+	json_array_append_new(all->list, o);
+}
+
+static int run_named(struct runs *all)
+{
+	struct cluster *cl = all->timer.cl;
+	AUTO(meta_backups) schedules = {0};
+	int err = list_named(all->c, &schedules);
+
+	if (err)
+		return err;
+	FOR_EACH (schedule, schedules) {
+		struct backup_result r;
+
+		if (process_is_stopping())
+			return cluster_fail(cl, -EINTR, "interrupted");
+		r.err = backup_run(cl, &schedule->id, all->timer.is_full, &r.backup);
+		memcpy(r.why, cl->why, sizeof(r.why));
+		cluster_close(cl); /* a send may have left a read-only copy of the metadata */
+		report_run(&all->timer, schedule, &r);
+	}
 	return 0;
 }
 
 int cmd_backup_run(struct cli *c)
 {
 	const bool is_due = cmd_opt(&c->line, "due");
-	AUTO(meta_backups) schedules = {0};
 	json_auto_t *list = json_array();
-	int status;
+	struct runs all = {{&c->cluster, cmd_opt(&c->line, "full"), report_run}, c, list};
+	int err;
 
 	if (is_due == (c->line.nargs != 0))
 		return cli_usage(c, "name volumes, or give --due");
-	status = check_volume_names(c)
-			 ?: cli_result(c, is_due ? backup_list_due(&c->cluster, &schedules)
-						 : list_named(c, &schedules));
-	if (status)
-		return status;
+	if (check_volume_names(c))
+		return CMD_USAGE;
 	process_catch_stop();
-	FOR_EACH (schedule, schedules) {
-		if (process_is_stopping())
-			return status ?: cli_error(c, -EINTR, "interrupted");
-		status = run_schedule(c, schedule, list) ?: status;
-	}
-	return cli_pack(c, "{s:O}", "backups", list) ?: status;
+	err = is_due ? backup_run_due(&all.timer) : run_named(&all);
+	if (err)
+		return all.status ?: cli_result(c, err);
+	return cli_pack(c, "{s:O}", "backups", list) ?: all.status;
 }
 
 static void add_row(struct out *table, const struct meta_backup *b, const json_t *o)

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* backup list FOLDER, backup verify, backup restore */
+/* backup list FOLDER, backup verify */
 #include "base/json_items.h"
 #include "cmd/backup.h"
-#include "cmd/volume.h"
-#include "control/query/service.h"
 
 const char *names_format(const json_t *names, char text[FORMAT_MAX])
 {
@@ -25,10 +23,23 @@ json_t *backup_json(const struct backup *b)
 			 "full", b->n && !*b->base, "bytes", (json_int_t)bytes, "volumes", volumes);
 }
 
-/* A shell pattern over the root of a file system matches this, too. */
-static bool is_skipped(const struct cli *c, unsigned arg)
+/* A shell pattern over the root of a file system matches much else. */
+int backup_find_argument(struct cli *c, unsigned arg, struct folder *f)
 {
-	return c->line.nargs > 1 && !strcmp(basename(c->line.arg[arg]), "lost+found");
+	const char *word = c->line.arg[arg];
+	const bool may_be_volume = !text_name(word, "", NULL, 0);
+	struct meta_backup schedule;
+	struct failure as_path;
+	int err = folder_find(f, word);
+
+	as_path = cluster_save_failure(&c->cluster, err);
+	if (err && may_be_volume && (f->is_foreign || !*f->path) &&
+	    !backup_find_schedule(&c->cluster, word, &schedule))
+		return folder_find(f, schedule.folder);
+	if (!err || !f->is_foreign || c->line.nargs == 1)
+		return cluster_restore_failure(&c->cluster, &as_path);
+	cli_note("skipping %s, which is no folder of backups", word);
+	return 1;
 }
 
 struct listing {
@@ -36,7 +47,7 @@ struct listing {
 	bool verifies;
 	struct out *table;
 	json_t *list;
-	unsigned broken;
+	unsigned folders, broken;
 };
 
 static void add_backup(struct listing *l, const struct folder *f, const struct backup *b)
@@ -68,15 +79,33 @@ static int verify_folder(struct folder *f)
 	return 0;
 }
 
+/* Retention may delete old backups while they are verified. */
+static void forget_deleted(struct folder *f)
+{
+	size_t n = 0;
+
+	if (f->named)
+		return;
+	FOR_EACH (b, f->series)
+		if (!folder_has_deleted(f, b))
+			f->series.at[n++] = *b;
+	f->series.n = n;
+}
+
 /* The path of one backup stands for the chain that its restore reads. */
-static int add_folder(struct listing *l, const char *path)
+static int add_folder(struct listing *l, unsigned arg)
 {
 	AUTO(folder) f = {.cl = &l->c->cluster};
 	const struct backup *start;
-	int err = folder_find(&f, path);
+	int err = backup_find_argument(l->c, arg, &f);
 
-	if (!err && l->verifies)
+	if (err)
+		return err > 0 ? 0 : cli_result(l->c, err);
+	l->folders++;
+	if (l->verifies)
 		err = verify_folder(&f);
+	forget_deleted(&f);
+	backup_report_damage(&f);
 	start = f.named ? series_find_start(&f.series, f.named) : NULL;
 	FOR_EACH (b, f.series)
 		if (!err && (!f.named || (b >= start && b <= f.named)))
@@ -92,8 +121,9 @@ static int show_folders(struct cli *c, bool verifies)
 	int status = CMD_OK;
 
 	for (unsigned i = 0; i < c->line.nargs; i++)
-		if (!is_skipped(c, i))
-			status = add_folder(&l, c->line.arg[i]) ?: status;
+		status = add_folder(&l, i) ?: status;
+	if (!status && !l.folders)
+		status = cli_error(c, -ENOENT, NO_FOLDERS);
 	cli_table(c, l.table);
 	status = cli_pack(c, "{s:o}", "backups", l.list) ?: status;
 	if (!verifies || !l.broken)
@@ -112,91 +142,4 @@ int backup_list_folders(struct cli *c)
 int cmd_backup_verify(struct cli *c)
 {
 	return show_folders(c, true);
-}
-
-struct target {
-	struct restore restore;
-	char name[2 * XBD_NAME_MAX + 1];
-	bool is_restored;
-};
-
-static int prepare_target(struct cli *c, struct target *t)
-{
-	int res;
-
-	snprintf(t->name, sizeof(t->name), "%s%s", cmd_opt(&c->line, "prefix") ?: "",
-		 t->restore.file->volume);
-	if (create_read_request(c, t->name, &t->restore.request))
-		return CMD_USAGE;
-	res = backup_check_target(&c->cluster, &t->restore);
-	t->is_restored = res > 0;
-	return res < 0 ? cli_result(c, res) : 0;
-}
-
-static int restore_target(struct cli *c, const struct target *t, json_t *list)
-{
-	const struct restore *r = &t->restore;
-	int err = t->is_restored ? 0 : backup_restore_volume(&c->cluster, r);
-
-	if (err)
-		return cli_error(c, err, "volume %s: %s", t->name, c->cluster.why);
-	(void)service_offers(&c->cluster, t->name); /* the next command may use its socket */
-	c->cluster.has_changed |= !t->is_restored;
-	cli_print(c,
-		  t->is_restored
-			  ? "volume %s is not restored again: it has the snapshot of backup %s\n"
-			  : "volume %s: restored from backup %s\n",
-		  t->name, r->backup->name);
-	if (r->file->is_encrypted && !t->is_restored)
-		cli_note("volume %s is encrypted: each host that serves it needs its key", t->name);
-	PACK_ITEM(list, "{s:s, s:s, s:I, s:b}", "name", t->name, "backup", r->backup->name, "time",
-		  (json_int_t)r->backup->time, "repeated", t->is_restored);
-	return 0;
-}
-
-/* An older backup is never chosen silently, and all names of a group are checked first. */
-static int restore_folder(struct cli *c, const char *path, json_t *list)
-{
-	const char *only = cmd_opt(&c->line, "only");
-	AUTO(folder) f = {.cl = &c->cluster};
-	struct target targets[XBD_GROUP_MAX];
-	const struct backup *b;
-	unsigned n = 0;
-	int err = cli_result(c, folder_find(&f, path));
-
-	if (err)
-		return err;
-	b = f.named ?: &f.series.at[f.series.n - 1];
-	if (folder_check_chain(&f, b))
-		return cli_error(
-			c, -XBD_ECORRUPT,
-			"backup %s cannot be restored: %s; name another one of \"xbd backup "
-			"list %s\"",
-			b->name, c->cluster.why, f.path);
-	FOR_EACH (file, *b)
-		if (!only || !strcmp(only, file->volume))
-			targets[n++] = (struct target){.restore = {&f, b, file}};
-	if (!n)
-		return cli_error(c, -XBD_ENOTFOUND, "--only: backup %s has no volume %s", b->name,
-				 only);
-	for (unsigned i = 0; !err && i < n; i++)
-		err = prepare_target(c, &targets[i]);
-	for (unsigned i = 0; !err && i < n; i++)
-		err = restore_target(c, &targets[i], list);
-	return err;
-}
-
-int cmd_backup_restore(struct cli *c)
-{
-	json_auto_t *list = json_array();
-	int status = CMD_OK;
-
-	process_catch_stop();
-	for (unsigned i = 0; i < c->line.nargs; i++) {
-		if (process_is_stopping())
-			return status ?: cli_error(c, -EINTR, "interrupted");
-		if (!is_skipped(c, i))
-			status = restore_folder(c, c->line.arg[i], list) ?: status;
-	}
-	return status ?: cli_pack(c, "{s:O}", "volumes", list);
 }

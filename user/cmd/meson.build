@@ -43,7 +43,7 @@ cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependenc
 
 commands_src = files(
     'backup.c',
-    'backup_files.c',
+    'backup_files.c', 'backup_restore.c',
     'balance.c',
     'bench.c',
     'bench_cluster.c',

@@ -124,7 +124,7 @@ const struct cmd_group cmd_groups[] = {
 const struct cmd_topic cmd_topics[] = {
 	{"Everyday",
 	 {"status", "df", "volume list", "volume create", "volume resize", "map", "unmap",
-	  "snapshot create", "snapshot list", "help"}},
+	  "snapshot create", "snapshot list", "backup add", "backup restore", "help"}},
 	{"Cluster setup", {"cluster", "config"}},
 	{"Volumes", {"volume", "client", "service", "export", "worker"}},
 	{"Snapshots and backup",

@@ -11,6 +11,7 @@
 #include "control/query/take_over.h"
 #include "serve/device/device.h"
 #include "control/query/mirrors.h"
+#include "ops/backup/backup.h"
 #include "ops/mirror/mirror.h"
 #include "ops/members/members.h"
 #include "ops/volume/change.h"
@@ -235,6 +236,19 @@ static void explain_mirrored_keys(struct cluster *cl, const char *name)
 			 name);
 }
 
+static void explain_backed_up_keys(struct cluster *cl, const char *name)
+{
+	struct meta_backup b;
+
+	if (backup_find_schedule(cl, name, &b))
+		cli_note(
+			"keep the former key for any backups and streams that were written before");
+	else
+		cli_note("keep the former key: the backups in %s need it until the next one is "
+			 "complete, which starts within a minute, and so do earlier copies of them",
+			 b.folder);
+}
+
 int cmd_volume_rekey(struct cli *c)
 {
 	const char *name = c->line.arg[0], *path = cmd_opt(&c->line, "new-key");
@@ -249,8 +263,10 @@ int cmd_volume_rekey(struct cli *c)
 			    cmd_opt(&c->line, "keep-old"));
 	if (keys < 0)
 		return cli_result(c, keys);
-	if (!cmd_opt(&c->line, "keep-old"))
+	if (!cmd_opt(&c->line, "keep-old")) {
 		explain_mirrored_keys(&c->cluster, name);
+		explain_backed_up_keys(&c->cluster, name);
+	}
 	if (keys == 1)
 		cli_print(c, "volume %s opens only with the new key now\n", name);
 	else

@@ -131,7 +131,7 @@ static int run_hidden(int argc, char **argv)
 static bool needs_no_conf(struct cli *c)
 {
 	return c->line.cmd->id == CMD_version || c->line.cmd->id == CMD_help ||
-	       c->line.cmd->id == CMD_stream_verify || c->line.cmd->id == CMD_backup_verify;
+	       c->line.cmd->id == CMD_stream_verify;
 }
 
 /* A mistake in xbd.conf must not cost the guests their shutdown. */
@@ -139,6 +139,10 @@ static int load_conf(struct cli *c, char why[CMD_WHY_MAX])
 {
 	int err = conf_load(c->line.config, &c->conf, why, CMD_WHY_MAX);
 
+	if (err && c->line.cmd->id == CMD_backup_verify) { /* it only tells a schedule of damage */
+		conf_defaults(&c->conf);
+		return 0;
+	}
 	if (!err || c->line.cmd->id != CMD_host_release || c->line.config)
 		return err;
 	cli_note("%s; continuing without that file", why);

@@ -60,6 +60,18 @@ char *unit_query(const char *const *words)
 	return p.output.text;
 }
 
+bool unit_is_stopped(const char *unit)
+{
+	char *state = unit_query((const char *[]){"systemctl", "show",
+						  "--property=LoadState,ActiveState", unit, NULL});
+	const bool is_stopped =
+		state && !strstr(state, "LoadState=not-found") &&
+		(strstr(state, "ActiveState=inactive") || strstr(state, "ActiveState=failed"));
+
+	free(state);
+	return is_stopped;
+}
+
 /* What the daemon of a unit says that it does or waits for; "" = nothing. */
 static void read_status(const char *unit, char *text, size_t size)
 {

@@ -13,6 +13,8 @@
  */
 int unit_start(struct cluster *cl, const char *verb, const char *template, const char *instance);
 bool unit_has_systemd(void);
+/* It is installed, but not active. */
+bool unit_is_stopped(const char *unit);
 bool unit_is_masked(const char *unit);
 /* Enables and starts NAME.service, unless it is masked. A failure is only noted. */
 void unit_start_optional(struct cluster *cl, const char *name);

@@ -14,6 +14,7 @@
 #define RUNS   60u
 #define HOUR_S 3600ull
 #define DAY_S  (24 * HOUR_S)
+#define UTC    ((struct backup_offsets){0})
 #define START  (20000 * DAY_S)
 
 /* A backup's `time` is its number. */
@@ -77,7 +78,7 @@ static void apply_retention(struct model *m, uint32_t retain)
 	size_t left = m->series.n;
 
 	while (left && pick(m, 50))
-		if (series_is_expired(&m->series, &m->at[--left], retain))
+		if (series_is_expired(&m->series, &m->at[--left], (struct retention){retain}))
 			delete_backup(m, left);
 	assert_true(count_chains(m) >= (chains < retain ? chains : retain));
 	assert_true(left || count_chains(m) <= retain);
@@ -130,10 +131,10 @@ static void a_volume_that_has_left_its_group_keeps_its_backups(void **state)
 			      {.name = "b", .base = "a", .n = 1},
 			      {.name = "c", .n = 1}};
 
-	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], 1));
-	assert_true(series_is_expired(&(struct series){at, 3}, &at[1], 1));
+	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], (struct retention){1}));
+	assert_true(series_is_expired(&(struct series){at, 3}, &at[1], (struct retention){1}));
 	manifest_decode(NULL, &at[0]);
-	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], 1));
+	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], (struct retention){1}));
 }
 
 static void a_manifest_names_no_file_outside_its_directory(void **state)
@@ -184,7 +185,7 @@ static void a_nightly_backup_runs_at_its_local_time(void **state)
 
 	for (uint64_t now = START; now < START + 10 * DAY_S; now += 60) {
 		assert_int_equal(diagnose(&b, now), FINDING_NONE);
-		if (!backup_is_due(&b, now, offset_s))
+		if (!backup_is_due(&b, now, (struct backup_offsets){offset_s, offset_s}))
 			continue;
 		assert_true(!runs++ || now % DAY_S == 7 * HOUR_S);
 		b.newest = b.started = now;
@@ -192,12 +193,45 @@ static void a_nightly_backup_runs_at_its_local_time(void **state)
 	assert_int_equal(runs, 11);
 }
 
+/* The clock changes at 01:00 UTC on the second day. Returns the runs in three days. */
+static unsigned count_runs(uint32_t every_s, uint32_t at_s, long before_s, long after_s)
+{
+	const uint64_t change = START + DAY_S + HOUR_S;
+	struct backup_state b = make_nightly();
+	unsigned runs = 0;
+
+	b.every_s = every_s;
+	b.at_s = at_s;
+	b.newest = START - 12 * HOUR_S - 60;
+	for (uint64_t now = b.newest + 60; now < START + 2 * DAY_S + 12 * HOUR_S; now += 60) {
+		const struct backup_offsets offsets = {b.newest < change ? before_s : after_s,
+						       now < change ? before_s : after_s};
+
+		assert_int_equal(diagnose(&b, now), FINDING_NONE);
+		if (backup_is_due(&b, now, offsets)) {
+			runs++;
+			b.newest = b.started = now;
+		}
+	}
+	return runs;
+}
+
+static void summer_time_neither_adds_nor_skips_a_backup(void **state)
+{
+	for (uint32_t at_s = 0; at_s <= 4 * HOUR_S; at_s += HOUR_S / 2) {
+		assert_int_equal(count_runs(DAY_S, at_s, 2 * HOUR_S, HOUR_S), 3);
+		assert_int_equal(count_runs(DAY_S, at_s, HOUR_S, 2 * HOUR_S), 3);
+		assert_int_equal(count_runs(HOUR_S, at_s, 2 * HOUR_S, HOUR_S), 72);
+		assert_in_range(count_runs(2 * HOUR_S, at_s, 2 * HOUR_S, HOUR_S), 35, 36);
+	}
+}
+
 static void failures_are_reported_and_retried_with_backoff(void **state)
 {
 	struct backup_state b = make_nightly();
 
 	for (uint64_t now = START; now < START + DAY_S; now += 60) {
-		if (!backup_is_due(&b, now, 0))
+		if (!backup_is_due(&b, now, UTC))
 			continue;
 		b.started = now;
 		b.runner = "h";
@@ -208,7 +242,7 @@ static void failures_are_reported_and_retried_with_backoff(void **state)
 	}
 	assert_int_equal(b.failures, 9);
 	b.failures = 1000;
-	assert_true(backup_is_due(&b, b.started + DAY_S, 0));
+	assert_true(backup_is_due(&b, b.started + DAY_S, UTC));
 }
 
 static void a_missed_or_hung_backup_is_overdue(void **state)
@@ -230,7 +264,7 @@ static void a_clock_that_was_ahead_stops_no_backup(void **state)
 
 	b.newest = b.started = START + 1000 * DAY_S;
 	b.failures = 3;
-	assert_true(backup_is_due(&b, START, 0));
+	assert_true(backup_is_due(&b, START, UTC));
 }
 
 int main(void)
@@ -241,6 +275,7 @@ int main(void)
 		cmocka_unit_test(a_volume_that_has_left_its_group_keeps_its_backups),
 		cmocka_unit_test(a_manifest_names_no_file_outside_its_directory),
 		cmocka_unit_test(a_nightly_backup_runs_at_its_local_time),
+		cmocka_unit_test(summer_time_neither_adds_nor_skips_a_backup),
 		cmocka_unit_test(failures_are_reported_and_retried_with_backoff),
 		cmocka_unit_test(a_missed_or_hung_backup_is_overdue),
 		cmocka_unit_test(a_clock_that_was_ahead_stops_no_backup),

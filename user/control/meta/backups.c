@@ -64,6 +64,7 @@ static int decode_schedules(struct meta *m, const char *text, struct meta_backup
 	if (!is_valid)
 		return meta_fail(m, -XBD_ECORRUPT, "not a valid list of backup schedules");
 	out->n = json_array_size(list);
+	(void)json_object_update(out->names, json_object_get(o, "names")); /* it is optional */
 	return 0;
 }
 
@@ -72,6 +73,7 @@ int meta_backups_get(struct meta *m, struct meta_backups *out)
 	char *text;
 	int err = meta_get_optional(m, META_KEY_BACKUPS, &text, &out->version);
 
+	out->names = json_object();
 	if (!text)
 		return err;
 	err = decode_schedules(m, text, out);
@@ -82,6 +84,7 @@ int meta_backups_get(struct meta *m, struct meta_backups *out)
 void meta_backups_free(struct meta_backups *all)
 {
 	free(all->at);
+	json_decref(all->names);
 	*all = (struct meta_backups){0};
 }
 
@@ -115,7 +118,7 @@ int meta_backups_encode(struct meta *m, const struct meta_backups *all, char **t
 	for (size_t i = 0; i < all->n; i++)
 		if (all->at[i].n)
 			err |= json_array_append_new(list, encode_schedule(&all->at[i]));
-	*text = meta_dump(json_pack("{s:o}", "schedules", list));
+	*text = meta_dump(json_pack("{s:o, s:O*}", "schedules", list, "names", all->names));
 	if (err || !*text)
 		return meta_fail(m, -ENOMEM, "out of memory");
 	return meta_keep_stored_fields(m, META_KEY_BACKUPS, &meta_backups_schema, text);

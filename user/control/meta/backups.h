@@ -27,6 +27,7 @@ struct meta_backups {
 	uint64_t version; /* 0 = not stored yet */
 	struct meta_backup *at;
 	size_t n;
+	struct json_t *names; /* {NAME: UUID}: the last volume with a schedule that had each name */
 };
 
 /* Fills a zeroed list. meta_backups_free follows, also after an error. */

@@ -88,7 +88,7 @@ static const struct meta_schema backups = {
 	.fields = FIELDS("id", "folder", "owner", "host", "every_s", "at_s", "full_every", "retain",
 			 "limit", "since", "volumes"),
 };
-const struct meta_schema meta_backups_schema = {.fields = FIELDS(NULL), .nested = {&backups}};
+const struct meta_schema meta_backups_schema = {.fields = FIELDS("names"), .nested = {&backups}};
 const struct meta_schema meta_cluster_schema = {.fields = FIELDS("format", "uuid", "next_shard")};
 const struct meta_schema meta_intent_schema = {.fields =
 						       FIELDS("name", "target", "number", "text")};

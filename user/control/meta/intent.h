@@ -8,6 +8,7 @@
 #define XBD_META_INTENT_H
 
 #include "control/meta/meta.h"
+#include "engine/health/backups.h"
 #include "proto/book.h"
 
 /* X(NAME, word): the comment has what the UUID and the name are of. */
@@ -82,6 +83,8 @@ struct intent_runs {
 	uint64_t started;	  /* of the last run */
 	uint64_t failures;	  /* in a row */
 	char why[INTENT_WHY_MAX]; /* "" = it was killed */
+	struct backup_contents contents; /* of the last complete backup */
+	struct backup_stock stock;
 };
 
 /* Times are seconds since 1970. */

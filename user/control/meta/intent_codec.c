@@ -41,7 +41,9 @@ static void store_pins(const struct intent_pins *p, struct stored *s)
 static void store_runs(const struct intent_runs *r, struct stored *s)
 {
 	s->number = r->newest;
-	snprintf(s->target, sizeof(s->target), "%" PRIu64 " %" PRIu64, r->started, r->failures);
+	snprintf(s->target, sizeof(s->target), "%" PRIu64 " %" PRIu64 " %u %u %u %u %u", r->started,
+		 r->failures, r->contents.members, r->contents.keys, r->stock.damaged,
+		 r->stock.is_broken, r->stock.access);
 	COPY_TEXT(s->text, r->why);
 }
 
@@ -143,7 +145,12 @@ static void load_runs(const struct stored *s, struct intent_runs *r)
 
 	r->newest = s->number;
 	r->started = strtoull(s->target, &rest, 10);
-	r->failures = strtoull(rest, NULL, 10);
+	r->failures = strtoull(rest, &rest, 10);
+	r->contents.members = (uint32_t)strtoul(rest, &rest, 10);
+	r->contents.keys = (uint32_t)strtoul(rest, &rest, 10);
+	r->stock.damaged = (uint32_t)strtoul(rest, &rest, 10);
+	r->stock.is_broken = strtoul(rest, &rest, 10);
+	r->stock.access = (enum backup_access)strtoul(rest, NULL, 10);
 	COPY_TEXT(r->why, s->text);
 }
 

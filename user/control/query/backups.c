@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/backups.h"
 
+#include "base/crc32c.h"
 #include "base/json_text.h"
 #include "control/query/ancestry.h"
+#include "control/query/book.h"
 #include "sys/io/file.h"
 
 #define END_MS 2000
@@ -34,7 +36,8 @@ static struct lock_holder_options name_lock(const struct meta_backup *b)
 	return o;
 }
 
-static const char *find_runner(const struct meta_backup *b, const json_t *claims)
+const char *backup_find_runner(const struct meta_backup *b, const json_t *claims,
+			       const char *except)
 {
 	const struct lock_holder_options lock = name_lock(b);
 	const char *name;
@@ -42,7 +45,8 @@ static const char *find_runner(const struct meta_backup *b, const json_t *claims
 
 	json_object_foreach((json_t *)claims, name, o)
 	{
-		if (!strncmp(name, lock.stem[0], strlen(lock.stem[0])))
+		if (!strncmp(name, lock.stem[0], strlen(lock.stem[0])) &&
+		    (!except || strcmp(get_text(o, "host"), except)))
 			return get_text(o, "host");
 	}
 	return NULL;
@@ -56,14 +60,55 @@ struct backup_state backup_read_state(const struct meta_backup *b,
 	const struct intent_runs *runs = i ? &i->runs : &none;
 
 	return (struct backup_state){.host = b->host,
-				     .runner = find_runner(b, claims),
+				     .folder = b->folder,
+				     .runner = backup_find_runner(b, claims, NULL),
 				     .error = runs->why,
 				     .since = b->since,
 				     .newest = runs->newest,
 				     .started = runs->started,
 				     .failures = runs->failures,
 				     .every_s = b->every_s,
-				     .at_s = b->at_s};
+				     .at_s = b->at_s,
+				     .saved = runs->contents,
+				     .stock = runs->stock};
+}
+
+struct backup_contents backup_read_contents(struct cluster *cl, const struct nodes *nodes,
+					    const struct backup_volumes *volumes)
+{
+	struct backup_contents c = {.keys = 1};
+	struct book_query q[XBD_GROUP_MAX];
+	size_t n = 0;
+
+	FOR_EACH (v, *volumes) {
+		c.members = crc32c(c.members, &(*v)->uuid, sizeof((*v)->uuid)) ?: 1;
+		if ((*v)->encrypted)
+			q[n++] = (struct book_query){.block = XBD_BOOK_KEYS, .v = *v};
+	}
+	if (n && book_read_quickly(cl, nodes, q, n))
+		c.keys = 0;
+	for (size_t i = 0; c.keys && i < n; i++) {
+		struct xbd_book_keys keys;
+
+		memcpy(&keys, q[i].data, sizeof(keys));
+		c.keys = book_is_certain(&q[i]) ? c.keys + (uint32_t)keys.changes : 0;
+	}
+	return c;
+}
+
+bool backups_run_on(const struct meta_backups *all, const char *host)
+{
+	FOR_EACH (b, *all)
+		if (!strcmp(b->host, host))
+			return true;
+	return false;
+}
+
+bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_volume *v)
+{
+	const char *last = get_text(all->names, v->name);
+
+	return *last && strcmp(last, UUID_TEXT(&v->uuid)) && !meta_backups_find(all, &v->uuid);
 }
 
 /* A thread renews the lock, because a file server may block the caller for long. */

@@ -6,7 +6,10 @@
 #include "control/claim.h"
 #include "control/meta/backups.h"
 #include "control/meta/holder.h"
+#include "control/query/nodes.h"
 #include "engine/health/backups.h"
+
+#define BACKUP_TIMER "xbd-backup.timer"
 
 /* Opens the metadata, and fills a zeroed list. */
 int backups_load(struct cluster *cl, struct meta_backups *out);
@@ -22,6 +25,16 @@ struct backup_volumes backup_find_volumes(const struct meta_backup *b,
 /* Borrows from all arguments. claims: from claims_load, or NULL. It has no `volume` yet. */
 struct backup_state backup_read_state(const struct meta_backup *b,
 				      const struct meta_intents *intents, const json_t *claims);
+/* For backup_state.present. Asks the stores only about encrypted volumes. */
+struct backup_contents backup_read_contents(struct cluster *cl, const struct nodes *nodes,
+					    const struct backup_volumes *volumes);
+/* A host on which a run is in progress, or NULL. except may be NULL. */
+const char *backup_find_runner(const struct meta_backup *b, const json_t *claims,
+			       const char *except);
+/* Does this host run one of the schedules? */
+bool backups_run_on(const struct meta_backups *all, const char *host);
+/* It has no schedule, but the name of a volume that had one. */
+bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_volume *v);
 /* Shows a run as in progress, until lock_holder_free. That follows in any case. */
 int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const char *host,
 			struct lock_holder **out);

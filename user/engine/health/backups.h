@@ -7,9 +7,26 @@
 
 #define RESTORING_PREFIX "restoring-" /* of a volume that a restore has not completed */
 
+#define BACKUP_SNAPSHOT_PREFIX "xbd-backup-"
+
+/* Was the snapshot of this name taken for a backup? */
+bool backup_owns_snapshot(const char *name);
+
+/* Digests of a schedule's volumes, and of the changes of their keys. 0 = not known. */
+struct backup_contents {
+	uint32_t members, keys;
+};
+
+/* What was last seen in the folder. The numbers are stored. */
+struct backup_stock {
+	uint32_t damaged; /* backups that cannot be restored */
+	bool is_broken;	  /* the newest one is among them, or missing, since the last run */
+	enum backup_access { FOLDER_PRESENT, FOLDER_MISSING, FOLDER_HUNG } access;
+};
+
 /* Times are seconds since 1970. The texts are borrowed. */
 struct backup_state {
-	const char *volume, *host;
+	const char *volume, *host, *folder;
 	const char *runner; /* the host on which a run is in progress, or NULL */
 	const char *error;  /* of the last run that has reported one, or "" */
 	uint64_t since;	    /* of the schedule */
@@ -17,12 +34,20 @@ struct backup_state {
 	uint64_t started;   /* of the last run */
 	uint64_t failures;  /* in a row, including a run in progress */
 	uint32_t every_s, at_s;
+	struct backup_contents saved, present; /* of the newest backup, and of the volumes */
+	struct backup_stock stock;
 };
 
-/* utc_offset_s: of the local time. */
-bool backup_is_due(const struct backup_state *b, uint64_t now, long utc_offset_s);
+/* The offsets of the local time from UTC, in seconds. */
+struct backup_offsets {
+	long newest, now;
+};
+
+/* It is too soon after a failure. */
+bool backup_backs_off(const struct backup_state *b, uint64_t now);
+bool backup_is_due(const struct backup_state *b, uint64_t now, struct backup_offsets offsets);
 bool backup_is_overdue(const struct backup_state *b, uint64_t now);
-/* Why the last run that has ended has failed; NULL = it has not. */
+/* Why the last run that has ended has failed, or its backup is of no use; NULL = neither. */
 const char *backup_explain_failure(const struct backup_state *b);
 /* "ok", "waiting", "running", "failed" or "overdue" */
 const char *backup_state_word(const struct backup_state *b, uint64_t now);

@@ -6,6 +6,23 @@
 #define BACKUP_FINDINGS(X)                                                                         \
 	X(BACKUP_FAILED, DEGRADED, "volume", "its last backup has failed: {reason}",               \
 	  "correct that, and run \"xbd backup run {other}\" on host {address}")                    \
+	X(BACKUP_BROKEN, DEGRADED, "volume", "its newest backup is damaged or missing",            \
+	  "on host {address}, see \"xbd backup list {other}\", check the storage, and run \"xbd "  \
+	  "backup run {other}\"")                                                                  \
+	X(BACKUP_HISTORY_DAMAGED, NOTE, "volume", "{n} of its earlier backups cannot be restored", \
+	  "on host {address}, see \"xbd backup list {other}\", and check the storage")             \
+	X(BACKUP_UNREACHABLE, DEGRADED, "volume", "its backups cannot be restored now: {reason}",  \
+	  "check the file system of {path} on host {address}")                                     \
+	X(BACKUP_NEEDS_OLD_KEY, DEGRADED, "volume",                                                \
+	  "its keys have changed, and its backups open only with the former ones",                 \
+	  "keep those until \"xbd backup run {other}\" has succeeded on host {address}")           \
+	X(BACKUP_SCHEDULE_LOST, DEGRADED, "volume",                                                \
+	  "it has no backup schedule, but another volume of this name had one",                    \
+	  "run \"xbd backup add {other} --to DIRECTORY\", or if it needs none, \"xbd backup "      \
+	  "remove {other}\"")                                                                      \
+	X(BACKUP_TIMER_STOPPED, DEGRADED, "host",                                                  \
+	  "it has backup schedules, but their timer does not run",                                 \
+	  "run \"systemctl enable --now xbd-backup.timer\" there")                                 \
 	X(RESTORE_UNFINISHED, DEGRADED, "volume", "it is left of a restore that has stopped",      \
 	  "repeat \"xbd backup restore\", or run \"xbd volume delete {other} --with-snapshots\"")  \
 	X(BACKUP_OVERDUE, DEGRADED, "volume", "its backup is overdue: {reason}",                   \

@@ -1,9 +1,27 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Scheduled backups that have failed or are overdue. */
+/* Scheduled backups that are missing, or could not be restored. */
 #include <time.h>
 
+#include "control/commit/events.h"
 #include "control/query/backups.h"
 #include "observe/survey/survey.h"
+#include "ops/unit.h"
+
+/* The agents report it for other hosts. The timer serves only the default configuration. */
+static void check_timer(struct survey *s, const struct meta_backups *schedules)
+{
+	const struct host_view *self = survey_find_self(s);
+	char host[XBD_NAME_MAX + 1];
+	const char *name = self ? self->name : s->host;
+
+	if (strcmp(s->cl->conf->etcd.source, CONF_FILE) ||
+	    !backups_run_on(schedules, event_name_host(s->cl->conf, host)) ||
+	    findings_find(&s->findings, FINDING_BACKUP_TIMER_STOPPED, "host", name) ||
+	    !unit_is_stopped(BACKUP_TIMER))
+		return;
+	findings_about(&s->findings, "host", name, HEALTH_GOOD);
+	FINDINGS_ADD(&s->findings, BACKUP_TIMER_STOPPED, 0);
+}
 
 void survey_backups(struct survey *s, const struct cluster_view *w)
 {
@@ -21,7 +39,15 @@ void survey_backups(struct survey *s, const struct cluster_view *w)
 		if (!volumes.n)
 			continue;
 		state.volume = volumes.at[0]->name;
+		state.present = backup_read_contents(s->cl, &w->nodes, &volumes);
 		diagnose_backup(&s->findings, &state, now);
 		json_array_append_new(s->backups, backup_describe(b, &volumes, &state, now));
 	}
+	FOR_EACH (v, all) {
+		if (!backup_has_lost_schedule(&schedules, v))
+			continue;
+		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+		FINDINGS_ADD(&s->findings, BACKUP_SCHEDULE_LOST, .other = v->name);
+	}
+	check_timer(s, &schedules);
 }

@@ -3,10 +3,12 @@
  * Scheduled backups to a directory (proto/backup.md). The calls block, and fail with cl->why.
  *
  *	schedule.c   adds and removes schedules
+ *	timer.c      runs those that are due, in a process for each file system
  *	run.c        writes one backup; snapshots.c: the snapshots on which the next one builds
- *	restore.c    creates volumes from a backup
- *	folder.c     the files; manifest.c: their description
- *	series.c     sans-I/O: chains and retention
+ *	stock.c      tells the status what a folder has
+ *	restore.c    creates volumes from backups; restore_plan.c: whether and where
+ *	folder.c     reads the files; folder_write.c: changes them; manifest.c: their description
+ *	series.c     sans-I/O: chains and retention; choice.c: the backups that a restore takes
  */
 #ifndef XBD_OPS_BACKUP_BACKUP_H
 #define XBD_OPS_BACKUP_BACKUP_H
@@ -30,29 +32,75 @@ struct backup_request {
  */
 int backup_add(struct cluster *cl, const struct group_names *volumes,
 	       const struct backup_request *r, struct meta_backup *out);
-/* The files stay. 1 = the volume had a schedule. */
+/* The files stay. 1 = the volume had a schedule, or had lost one. */
 int backup_remove(struct cluster *cl, const char *volume);
-/* Removes the schedules whose volumes were all deleted. */
-int backup_forget_deleted(struct cluster *cl);
-
+/* Removes the schedules whose volumes were all deleted, and records the names of the others. */
+int backup_follow_volumes(struct cluster *cl);
 /* *out: the schedule of a volume. -XBD_ENOTFOUND: it has none. */
 int backup_find_schedule(struct cluster *cl, const char *volume, struct meta_backup *out);
-/* Fills a zeroed list with the schedules that this host should run now. */
-int backup_list_due(struct cluster *cl, struct meta_backups *out);
+
 /* Records the result for the status. out->n is 0 if the schedule has ended meanwhile. */
 int backup_run(struct cluster *cl, const struct xbd_uuid *schedule, bool is_full,
 	       struct backup *out);
 
+struct backup_result {
+	int err;
+	char why[CLUSTER_WHY_MAX];
+	struct backup backup;
+};
+
+struct backup_timer {
+	struct cluster *cl;
+	bool is_full;
+	void (*report)(struct backup_timer *t, const struct meta_backup *schedule,
+		       const struct backup_result *r);
+};
+
+/*
+ * Runs this host's schedules that are due, and checks the folders of the others. It repeats that
+ * every minute for as long as a run lasts.
+ */
+int backup_run_due(struct backup_timer *t);
+
+/* newest: the time of the last backup that was reported as complete, or 0. */
+struct backup_stock backup_take_stock(const struct series *s, uint64_t newest);
+/* Records it, unless a run does that. A broken backup stays so until the next one. */
+int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock);
+/* For any reader: tells the folder's schedule, if this cluster has one, of damage. Keeps cl->why.
+ */
+void backup_report_damage(const struct folder *f);
+
 struct restore {
-	const struct folder *folder;
+	struct folder *folder;
 	const struct backup *backup; /* it can be restored */
 	const struct backup_file *file;
 	struct volume_request request; /* with the name of the new volume */
+
+	/* private */
+	const struct backup *start; /* of its chain */
+	struct xbd_uuid hold;	    /* zero = it has none */
 };
 
-/* 1: the volume was restored from this backup before. -XBD_EEXISTS: another one has the name. */
-int backup_check_target(struct cluster *cl, const struct restore *r);
-/* The volume gets its name only when it is complete. */
-int backup_restore_volume(struct cluster *cl, const struct restore *r);
+struct restores {
+	struct restore *at;
+	size_t n;
+	int64_t renew_ms; /* private */
+};
+
+enum restore_target {
+	TARGET_IS_FREE,
+	TARGET_IS_RESTORED,
+	TARGET_WAS_WRITTEN, /* after its restore from this backup; cl->why explains */
+};
+
+/*
+ * Returns enum restore_target, or an error: -XBD_EEXISTS if another volume has the name. Completes
+ * the request with the placement that the volume had.
+ */
+int backup_plan_restore(struct cluster *cl, struct restore *r);
+/* Keeps retention from the backups, until each is restored. If that fails, they stay for a day. */
+void backup_hold_all(struct cluster *cl, struct restores *all);
+/* r: one of all. The volume gets its name only when it is complete. */
+int backup_restore_volume(struct cluster *cl, struct restores *all, struct restore *r);
 
 #endif

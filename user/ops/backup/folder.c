@@ -1,40 +1,25 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "ops/backup/folder.h"
+#include "ops/backup/folder_private.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/json_text.h"
-#include "base/minmax.h"
 #include "ops/backup/manifest.h"
 #include "ops/stream/stream.h"
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
 
-#define SKEW_S	       3600u
 #define JSON_BYTES_MAX 65536u
-#define OWNER_FILE     "xbd-backups.json"
-#define MANIFEST_FILE  "backup.json"
 #define DAMAGE_FILE    "damaged.json"
-#define STREAM_SUFFIX  ".xbd"
-#define UNFINISHED     ".unfinished" /* the suffix of a backup that is written or deleted */
-#define NAME_FORMAT    "%Y-%m-%dT%H%M%SZ"
+#define HOLD_PREFIX    "reading-"
+#define HOLD_S	       86400
 
-struct path {
-	char text[PATH_MAX];
-};
-
-/* These live until the end of the statement's block. */
-#define PATH(f, ...) (join_path(&(struct path){0}, f, __VA_ARGS__))
-#define STREAM_PATH(f, b, state, file)                                                             \
-	PATH(f, "%s%s/%s" STREAM_SUFFIX, (b)->name, state, (file)->volume)
-
-__attribute__((format(printf, 3, 4))) static const char *
-join_path(struct path *p, const struct folder *f, const char *fmt, ...)
+const char *folder_join(struct path *p, const struct folder *f, const char *fmt, ...)
 {
 	const size_t len = (size_t)snprintf(p->text, sizeof(p->text), "%s/", f->path);
 	va_list ap;
@@ -45,13 +30,12 @@ join_path(struct path *p, const struct folder *f, const char *fmt, ...)
 	return p->text;
 }
 
-static int fail_file(const struct folder *f, const char *verb, const char *path)
+int folder_fail(const struct folder *f, const char *verb, const char *path)
 {
 	return FILE_FAIL(f->cl->why, -errno, verb, path);
 }
 
-/* Returns what follows the time in a directory's name, or NULL. time may be NULL. */
-static const char *parse_name(const char *name, uint64_t *time)
+const char *folder_parse_name(const char *name, uint64_t *time)
 {
 	struct tm tm = {0};
 	const char *rest = strptime(name, NAME_FORMAT, &tm);
@@ -63,31 +47,19 @@ static const char *parse_name(const char *name, uint64_t *time)
 	return rest;
 }
 
-static bool has_suffix(const char *name, const char *suffix)
+bool folder_has_suffix(const char *name, const char *suffix)
 {
-	const char *rest = parse_name(name, NULL);
+	const char *rest = folder_parse_name(name, NULL);
 
 	return rest && !strcmp(rest, suffix);
 }
 
-struct entries {
-	struct dirent **at;
-	size_t n;
-};
-
-static void entries_free(struct entries *list)
-{
-	FOR_EACH (e, *list)
-		free(*e);
-	free(list->at);
-}
-
-static int list_entries(const struct folder *f, const char *path, struct entries *out)
+int folder_list(const struct folder *f, const char *path, struct entries *out)
 {
 	int n = scandir(path, &out->at, NULL, alphasort);
 
 	out->n = n < 0 ? 0 : (size_t)n;
-	return n < 0 ? fail_file(f, "read", path) : 0;
+	return n < 0 ? folder_fail(f, "read", path) : 0;
 }
 
 static void note_damage(struct backup *b, const char *text)
@@ -100,13 +72,13 @@ static int load_json(const struct folder *f, const char *path, json_t **out)
 	char *text = foreign_read(path, JSON_BYTES_MAX);
 
 	if (!text)
-		return fail_file(f, "read", path);
+		return folder_fail(f, "read", path);
 	*out = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
 	free(text);
 	return 0;
 }
 
-static int save_json(const struct folder *f, const char *path, const json_t *o)
+int folder_save_json(const struct folder *f, const char *path, const json_t *o)
 {
 	struct new_file file;
 	int err = o ? file_begin(&file, AT_FDCWD, path, NULL, 0600) : -ENOMEM;
@@ -124,7 +96,7 @@ static int check_size(const struct folder *f, const char *path, uint64_t bytes)
 	struct stat st;
 
 	if (stat(path, &st))
-		return fail_file(f, "read", path);
+		return folder_fail(f, "read", path);
 	if ((uint64_t)st.st_size == bytes)
 		return 0;
 	return cluster_fail(f->cl, -XBD_ECORRUPT, "%s has %lld bytes instead of %" PRIu64, path,
@@ -158,7 +130,7 @@ void folder_free(struct folder *f)
 int folder_read(struct folder *f)
 {
 	AUTO(entries) list = {0};
-	int err = list_entries(f, f->path, &list);
+	int err = folder_list(f, f->path, &list);
 
 	folder_free(f);
 	if (err)
@@ -169,13 +141,21 @@ int folder_read(struct folder *f)
 	FOR_EACH (e, list) {
 		struct backup *b = &f->series.at[f->series.n];
 
-		if (!has_suffix((*e)->d_name, ""))
+		if (!folder_has_suffix((*e)->d_name, ""))
 			continue;
 		memcpy(b->name, (*e)->d_name, sizeof(b->name));
+		(void)folder_parse_name(b->name, &b->time); /* unless its manifest can be read */
 		read_backup(f, b);
 		f->series.n++;
 	}
 	return 0;
+}
+
+/* File systems and file servers make these, and may deny access to them. */
+static bool is_system_folder(const char *name)
+{
+	return strchr("#@.$", *name) || !strcmp(name, "lost+found") ||
+	       !strcmp(name, "System Volume Information");
 }
 
 int folder_find(struct folder *f, const char *path)
@@ -185,9 +165,9 @@ int folder_find(struct folder *f, const char *path)
 	int err;
 
 	if (!realpath(path, real))
-		return fail_file(f, "open", path);
+		return folder_fail(f, "open", path);
 	last = strrchr(real, '/');
-	names_backup = has_suffix(last + 1, "");
+	names_backup = folder_has_suffix(last + 1, "");
 	if (names_backup)
 		*last = 0;
 	if (strlen(real) >= sizeof(f->path))
@@ -197,7 +177,11 @@ int folder_find(struct folder *f, const char *path)
 	FOR_EACH (b, f->series)
 		if (names_backup && !strcmp(b->name, last + 1))
 			f->named = b;
-	if (err || (names_backup ? f->named != NULL : f->series.n != 0))
+	if (!err && (names_backup ? f->named != NULL : f->series.n != 0))
+		return 0;
+	f->is_foreign = !names_backup && access(PATH(f, OWNER_FILE), F_OK) &&
+			(errno == ENOENT || errno == ENOTDIR || is_system_folder(last + 1));
+	if (err)
 		return err;
 	return cluster_fail(f->cl, -ENOENT,
 			    "%s has no backups: name the folder of a volume, such as DIR/vol0, or "
@@ -227,58 +211,98 @@ int folder_open_stream(const struct folder *f, const struct backup *b,
 	const char *path = STREAM_PATH(f, b, is_new ? UNFINISHED : "", file);
 	int fd = open(path, flags | O_CLOEXEC | (is_new ? O_CREAT | O_EXCL : 0), 0600);
 
-	return fd < 0 ? fail_file(f, is_new ? "create" : "open", path) : fd;
+	return fd < 0 ? folder_fail(f, is_new ? "create" : "open", path) : fd;
 }
 
-static int verify_stream(const struct folder *f, const char *path, const struct backup_file *file)
+int folder_verify_stream(const struct folder *f, const char *path, const struct backup_file *file)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC), err;
 	struct stream s = {0};
 
 	if (fd < 0)
-		return fail_file(f, "open", path);
+		return folder_fail(f, "open", path);
 	(void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* else the cache would be checked */
 	err = stream_verify(f->cl, fd, &s);
 	(void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
 	close(fd);
 	if (err)
 		return cluster_fail(f->cl, err, "%s: %s", path, f->cl->why);
-	if (s.header.start || !uuid_equal(&s.header.snapshot, &file->snapshot))
+	if (GUARD(VERIFY_OWN_STREAM,
+		  s.header.start || !uuid_equal(&s.header.snapshot, &file->snapshot)))
 		return cluster_fail(f->cl, -XBD_ECORRUPT, "%s is the stream of another backup",
 				    path);
 	return 0;
 }
 
 /* The mark makes the next run begin a new chain. A read-only folder gets none. */
+void folder_mark_damage(const struct folder *f, struct backup *b)
+{
+	const struct failure cause = cluster_save_failure(f->cl, 0);
+	json_auto_t *mark = NULL;
+
+	note_damage(b, cause.why);
+	b->is_marked = false;
+	mark = json_pack("{s:o?}", "cause", json_string(b->damage));
+	(void)GUARD(DAMAGE_IS_MARKED,
+		    folder_save_json(f, PATH(f, "%s/" DAMAGE_FILE, b->name), mark));
+	cluster_restore_failure(f->cl, &cause);
+}
+
 int folder_verify(const struct folder *f, struct backup *b)
 {
-	json_auto_t *mark = NULL;
 	int err = 0;
 
 	if (*b->damage && !b->is_marked)
 		return 0;
 	FOR_EACH (file, *b)
-		err = err ?: verify_stream(f, STREAM_PATH(f, b, "", file), file);
+		err = err ?: folder_verify_stream(f, STREAM_PATH(f, b, "", file), file);
 	if (err == -EINTR || err == -ENOMEM)
 		return err;
-	note_damage(b, err ? f->cl->why : "");
-	mark = json_pack("{s:o?}", "cause", json_string(b->damage));
-	if (err)
-		(void)save_json(f, PATH(f, "%s/" DAMAGE_FILE, b->name), mark);
-	else if (b->is_marked)
+	if (err) {
+		folder_mark_damage(f, b);
+	} else if (b->is_marked) {
 		(void)unlink(PATH(f, "%s/" DAMAGE_FILE, b->name));
-	b->is_marked = false;
+		b->is_marked = false;
+		*b->damage = 0;
+	}
 	return 0;
 }
 
-static int sync_directory(const struct folder *f, const char *path)
+bool folder_has_deleted(const struct folder *f, const struct backup *b)
 {
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int err = fd < 0 ? -errno : file_sync(fd);
+	return access(PATH(f, "%s", b->name), F_OK) && errno == ENOENT &&
+	       !access(PATH(f, OWNER_FILE), F_OK);
+}
 
-	if (fd >= 0)
-		close(fd);
+#define HOLD_PATH(f, b, id) PATH(f, "%s/" HOLD_PREFIX "%.8s", (b)->name, UUID_TEXT(id))
+
+/* The file server sets the time of the file, so the reader's clock does not matter. */
+int folder_hold(const struct folder *f, const struct backup *b, const struct xbd_uuid *id)
+{
+	const char *path = HOLD_PATH(f, b, id);
+	struct new_file file;
+	int err = file_begin(&file, AT_FDCWD, path, NULL, 0600) ?: file_commit(&file, 0);
+
 	return err ? FILE_FAIL(f->cl->why, err, "write", path) : 0;
+}
+
+void folder_release(const struct folder *f, const struct backup *b, const struct xbd_uuid *id)
+{
+	(void)unlink(HOLD_PATH(f, b, id));
+}
+
+bool folder_is_held(const struct folder *f, const char *directory)
+{
+	AUTO(entries) list = {0};
+	struct stat st;
+
+	(void)folder_list(f, PATH(f, "%s", directory), &list);
+	FOR_EACH (e, list)
+		if (!strncmp((*e)->d_name, HOLD_PREFIX, strlen(HOLD_PREFIX)) &&
+		    !stat(PATH(f, "%s/%s", directory, (*e)->d_name), &st) &&
+		    llabs(time(NULL) - st.st_mtime) < HOLD_S)
+			return true;
+	return false;
 }
 
 int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner)
@@ -292,141 +316,11 @@ int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner)
 			"%s is missing: mount its file system, or if the folder is lost, "
 			"remove the schedule and add it again",
 			PATH(f, OWNER_FILE));
-	if (err || !strcmp(get_text(o, "volume"), UUID_TEXT(owner)))
+	if (err || !GUARD(FOLDER_OF_SCHEDULE, strcmp(get_text(o, "volume"), UUID_TEXT(owner))))
 		return err;
 	return cluster_fail(
 		f->cl, -XBD_EEXISTS,
 		"%s has the backups of another volume of this name: move that folder out of "
 		"its directory, or choose another one",
 		f->path);
-}
-
-int folder_create(const struct folder *f, const struct xbd_uuid *owner)
-{
-	json_auto_t *o = json_pack("{s:s}", "volume", UUID_TEXT(owner));
-	AUTO(entries) list = {0};
-	int err;
-
-	if (mkdir(f->path, 0700) && errno != EEXIST)
-		return fail_file(f, "create", f->path);
-	err = folder_check_owner(f, owner);
-	if (err != -ENOENT)
-		return err;
-	err = list_entries(f, f->path, &list);
-	FOR_EACH (e, list)
-		if (has_suffix((*e)->d_name, "")) /* retention would delete it */
-			return cluster_fail(
-				f->cl, -XBD_EEXISTS,
-				"%s has backups of an unknown volume: move that folder out of its "
-				"directory, or choose another one",
-				f->path);
-	return err ?: save_json(f, PATH(f, OWNER_FILE), o) ?: sync_directory(f, PATH(f, ".."));
-}
-
-int folder_begin(const struct folder *f, struct backup *b, uint64_t now)
-{
-	uint64_t newest = 0;
-	struct tm tm;
-	time_t time;
-
-	if (f->series.n) /* the names order the series, also after the clock was set back */
-		(void)parse_name(f->series.at[f->series.n - 1].name, &newest);
-	time = (time_t)max_u64(now, newest + 1);
-	if (newest > now + SKEW_S)
-		cluster_note(f->cl,
-			     "%s has a backup from the future, so the new one is named after that: "
-			     "check the clock",
-			     f->path);
-	if (!gmtime_r(&time, &tm) || !strftime(b->name, sizeof(b->name), NAME_FORMAT, &tm))
-		return cluster_fail(f->cl, -ERANGE, "the time is out of range: check the clock");
-	if (mkdir(PATH(f, "%s" UNFINISHED, b->name), 0700))
-		return fail_file(f, "write to", f->path);
-	return 0;
-}
-
-static int move_backup(const struct folder *f, const char *from, const char *to)
-{
-	int err = file_move(from, to);
-
-	return err ? FILE_FAIL(f->cl->why, err, "rename", from) : 0;
-}
-
-int folder_commit(const struct folder *f, const struct backup *b)
-{
-	json_auto_t *manifest = manifest_encode(b);
-	int err = 0;
-
-	FOR_EACH (file, *b)
-		err = err ?: verify_stream(f, STREAM_PATH(f, b, UNFINISHED, file), file);
-	err = err ?: save_json(f, PATH(f, "%s" UNFINISHED "/" MANIFEST_FILE, b->name), manifest);
-	return err ?: move_backup(f, PATH(f, "%s" UNFINISHED, b->name), PATH(f, "%s", b->name));
-}
-
-/* Root must not follow a link that a user of the file server has placed. */
-static int remove_directory(const struct folder *f, const char *path)
-{
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), err;
-	AUTO(entries) list = {0};
-
-	if (fd < 0)
-		return fail_file(f, "delete", path);
-	err = list_entries(f, path, &list);
-	FOR_EACH (e, list)
-		(void)unlinkat(fd, (*e)->d_name, 0); /* rmdir reports what remains */
-	close(fd);
-	return err || !rmdir(path) ? err : fail_file(f, "delete", path);
-}
-
-static int remove_unfinished(const struct folder *f)
-{
-	AUTO(entries) list = {0};
-	int err = list_entries(f, f->path, &list);
-
-	FOR_EACH (e, list)
-		if (has_suffix((*e)->d_name, UNFINISHED))
-			err = remove_directory(f, PATH(f, "%s", (*e)->d_name)) ?: err;
-	return err;
-}
-
-static bool has_expired(const struct series *s, uint32_t retain)
-{
-	FOR_EACH (b, *s)
-		if (series_is_expired(s, b, retain))
-			return true;
-	return false;
-}
-
-/* Nothing is deleted on the strength of file sizes alone. */
-static int verify_newest_chain(struct folder *f, uint32_t retain, const struct backup *fresh)
-{
-	for (size_t i = f->series.n; i-- && has_expired(&f->series, retain);) {
-		struct backup *b = &f->series.at[i];
-		int err;
-
-		if (*b->base || *b->damage)
-			continue;
-		err = fresh && !strcmp(b->name, fresh->name) ? 0 : folder_verify(f, b);
-		if (err || !*b->damage)
-			return err;
-	}
-	return 0;
-}
-
-int folder_clean(struct folder *f, uint32_t retain, const struct backup *fresh)
-{
-	int err = folder_read(f) ?: verify_newest_chain(f, retain, fresh);
-
-	/* The newest go first, so that those that remain after a crash can be restored. */
-	for (size_t i = f->series.n; !err && i--;) {
-		const struct backup *b = &f->series.at[i];
-
-		if (series_is_expired(&f->series, b, retain))
-			err = move_backup(f, PATH(f, "%s", b->name),
-					  PATH(f, "%s" UNFINISHED, b->name));
-	}
-	err = err ?: folder_read(f);
-	if (err)
-		return err;
-	err = remove_unfinished(f);
-	return fresh ? err : 0; /* what cannot be deleted must not stop new backups */
 }

@@ -14,6 +14,7 @@ struct folder {
 	char path[PATH_MAX / 2];
 	struct series series;	    /* after folder_read */
 	const struct backup *named; /* after folder_find; NULL = the path is that of the folder */
+	bool is_foreign; /* folder_find has failed, because the path is something else than these */
 };
 
 void folder_free(struct folder *f);
@@ -26,6 +27,13 @@ int folder_check_chain(const struct folder *f, const struct backup *b);
 /* Reads all streams of b from the disk. Damage is no error: it is noted in b and in its directory.
  */
 int folder_verify(const struct folder *f, struct backup *b);
+/* Notes cl->why as the damage of b, there and in its directory. */
+void folder_mark_damage(const struct folder *f, struct backup *b);
+/* Has retention deleted b since folder_read? */
+bool folder_has_deleted(const struct folder *f, const struct backup *b);
+/* Keeps retention, on any host, from deleting b and its bases for a day. It can be repeated. */
+int folder_hold(const struct folder *f, const struct backup *b, const struct xbd_uuid *id);
+void folder_release(const struct folder *f, const struct backup *b, const struct xbd_uuid *id);
 /* Returns a descriptor. flags: O_RDONLY, or O_WRONLY for a new file of a begun backup. */
 int folder_open_stream(const struct folder *f, const struct backup *b,
 		       const struct backup_file *file, int flags);
@@ -45,6 +53,6 @@ int folder_commit(const struct folder *f, const struct backup *b);
  * Deletes unfinished backups and those past retention, and reads the folder again. fresh: the one
  * that was just committed, or NULL.
  */
-int folder_clean(struct folder *f, uint32_t retain, const struct backup *fresh);
+int folder_clean(struct folder *f, struct retention r, const struct backup *fresh);
 
 #endif

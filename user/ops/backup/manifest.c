@@ -13,16 +13,36 @@ json_t *manifest_encode(const struct backup *b)
 	for (const struct backup_file *f = b->at; f < b->at + b->n; f++)
 		err |= json_array_append_new(
 			volumes,
-			json_pack("{s:s, s:s, s:s, s:I, s:I, s:b, s:b}", "name", f->volume, "uuid",
-				  UUID_TEXT(&f->uuid), "snapshot", UUID_TEXT(&f->snapshot), "bytes",
-				  (json_int_t)f->bytes, "shard_size", (json_int_t)f->shard_size,
-				  "thin", f->is_thin, "encrypted", f->is_encrypted));
+			json_pack("{s:s, s:s, s:s, s:I, s:I, s:b, s:b, s:i, s:i, s:I, s:s}", "name",
+				  f->volume, "uuid", UUID_TEXT(&f->uuid), "snapshot",
+				  UUID_TEXT(&f->snapshot), "bytes", (json_int_t)f->bytes,
+				  "shard_size", (json_int_t)f->shard_size, "thin", f->is_thin,
+				  "encrypted", f->is_encrypted, "replicas", (int)f->replicas,
+				  "min_copies", (int)f->min_copies, "data_bytes",
+				  (json_int_t)f->data_bytes, "class", f->class));
 	if (err) {
 		json_decref(volumes);
 		return NULL;
 	}
 	return json_pack("{s:i, s:I, s:s, s:o}", "format", BACKUP_FORMAT, "time",
 			 (json_int_t)b->time, "base", b->base, "volumes", volumes);
+}
+
+static bool decode_placement(json_t *o, struct backup_file *f)
+{
+	json_int_t replicas = 0, min_copies = 0, data_bytes = 0;
+	const char *class = "";
+
+	if (json_unpack(o, "{s?I, s?I, s?I, s?s}", "replicas", &replicas, "min_copies", &min_copies,
+			"data_bytes", &data_bytes, "class", &class) ||
+	    min_copies < 0 || min_copies > replicas || replicas > XBD_REPLICAS_MAX ||
+	    data_bytes < 0 || (*class && text_name(class, "", NULL, 0)))
+		return false;
+	f->replicas = (uint32_t)replicas;
+	f->min_copies = (uint32_t)min_copies;
+	f->data_bytes = (uint64_t)data_bytes;
+	memcpy(f->class, class, strlen(class));
+	return true;
 }
 
 static bool decode_file(json_t *o, struct backup_file *f)
@@ -42,7 +62,8 @@ static bool decode_file(json_t *o, struct backup_file *f)
 				  .is_thin = is_thin,
 				  .is_encrypted = is_encrypted};
 	memcpy(f->volume, name, strlen(name));
-	return !xbd_uuid_parse(uuid, &f->uuid) && !xbd_uuid_parse(snapshot, &f->snapshot);
+	return !xbd_uuid_parse(uuid, &f->uuid) && !xbd_uuid_parse(snapshot, &f->snapshot) &&
+	       decode_placement(o, f);
 }
 
 static bool decode_backup(json_t *o, struct backup *b)

@@ -3,18 +3,23 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "control/commit/events.h"
+#include "control/query/copies.h"
 #include "ops/backup/backup.h"
 #include "ops/backup/snapshots.h"
 #include "ops/stream/stream.h"
 #include "sys/io/file.h"
 #include "sys/io/lock.h"
 
+#define FREEING_MS 120000 /* for the space of a deleted snapshot */
+
 struct run {
 	struct cluster *cl;
 	struct meta_backup schedule;
 	struct meta_volumes all;
 	struct backup_volumes volumes;
+	struct nodes nodes;
 	char host[XBD_NAME_MAX + 1];
 	struct folder folder;
 	struct lock lock; /* of the folder; fd < 0 = not open */
@@ -31,6 +36,7 @@ static void run_free(struct run *r)
 	if (r->lock.fd >= 0)
 		close(r->lock.fd);
 	folder_free(&r->folder);
+	nodes_free(&r->nodes);
 	meta_volumes_free(&r->all);
 }
 
@@ -45,18 +51,20 @@ static int load_schedule(struct run *r, const struct xbd_uuid *id)
 	r->volumes = backup_find_volumes(&r->schedule, &r->all);
 	memcpy(r->folder.path, r->schedule.folder, sizeof(r->schedule.folder));
 	event_name_host(r->cl->conf, r->host);
-	return err;
+	return err ?: nodes_load(r->cl, &r->nodes);
 }
 
-/* The lock of a directory does not reach other hosts. That of a killed run here must not delay. */
+/*
+ * The lock of a directory does not reach other hosts. That of a killed run here must not delay, and
+ * neither must a run elsewhere that hangs before it has begun.
+ */
 static int check_other_hosts(struct run *r)
 {
 	json_auto_t *claims = NULL;
 	int err = claims_load(r->cl, &claims);
-	const char *runner =
-		backup_read_state(&r->schedule, &(struct meta_intents){0}, claims).runner;
+	const char *runner = backup_find_runner(&r->schedule, claims, r->host);
 
-	if (err || !runner || !strcmp(runner, r->host))
+	if (err || !GUARD(BACKUP_ONE_HOST, runner && r->state.runs.failures))
 		return err;
 	return cluster_fail(r->cl, -ERR_LOCKED, "host %s is writing a backup to %s", runner,
 			    r->folder.path);
@@ -64,7 +72,7 @@ static int check_other_hosts(struct run *r)
 
 static int lock_folder(struct run *r)
 {
-	int err = check_other_hosts(r) ?: folder_check_owner(&r->folder, &r->schedule.owner);
+	int err = folder_check_owner(&r->folder, &r->schedule.owner);
 
 	if (err)
 		return err;
@@ -82,14 +90,11 @@ static int store_state(struct run *r)
 	return cluster_open(r->cl, false) ?: intent_store(r->cl, &r->state);
 }
 
-static int count_attempt(struct run *r)
+static void count_attempt(struct run *r)
 {
-	int err = cluster_get_intent(r->cl, INTENT_RUNS, &r->schedule.id, &r->state);
-
 	snprintf(r->state.name, sizeof(r->state.name), "%s", r->volumes.at[0]->name);
 	r->state.runs.started = (uint64_t)time(NULL);
 	r->state.runs.failures++;
-	return err;
 }
 
 /* Returns err, or else the error of recording the success. */
@@ -114,14 +119,37 @@ static const struct backup *find_newest(const struct run *r)
 	return s->n ? &s->at[s->n - 1] : NULL;
 }
 
+/* Returns their number, or an error. */
+static int drop_snapshots(struct run *r, const struct backup *kept)
+{
+	int n = 0;
+
+	FOR_EACH (v, r->volumes) {
+		int res = backup_drop_snapshots(r->cl, (*v)->name, kept);
+
+		if (res < 0)
+			return res;
+		n += res;
+	}
+	return n;
+}
+
 /* What a run leaves behind depends only on the folder, so this also follows a killed one. */
 static int clean_up(struct run *r, const struct backup *fresh)
 {
-	int err = folder_clean(&r->folder, r->schedule.retain, fresh);
+	const struct meta_backup *b = &r->schedule;
+	struct intent_runs *runs = &r->state.runs;
+	const bool was_broken = runs->stock.is_broken && !fresh;
+	int res = folder_clean(&r->folder,
+			       series_plan_retention(b->retain, b->full_every, b->every_s), fresh);
+	struct failure files = cluster_save_failure(r->cl, res);
 
-	FOR_EACH (v, r->volumes)
-		err = err ?: backup_drop_snapshots(r->cl, (*v)->name, find_newest(r));
-	return err;
+	if (r->folder.series.at) { /* it was read */
+		runs->stock = backup_take_stock(&r->folder.series, runs->newest);
+		runs->stock.is_broken |= was_broken;
+		res = drop_snapshots(r, find_newest(r));
+	}
+	return res < 0 ? res : cluster_restore_failure(r->cl, &files);
 }
 
 /* Leaves *out NULL if a volume is new in the group, or has lost the snapshot. */
@@ -129,15 +157,35 @@ static int choose_base(struct run *r, const struct backup **out)
 {
 	const struct backup *base = series_find_base(&r->folder.series, r->schedule.full_every);
 
+	/* A reader that has found damage may have been unable to mark it. */
+	if (GUARD(BACKUP_AFTER_DAMAGE, r->state.runs.stock.is_broken))
+		return 0;
 	FOR_EACH (v, r->volumes) {
 		const struct backup_file *file = base ? backup_find_file(base, &(*v)->uuid) : NULL;
-		int res = file ? backup_has_snapshot(r->cl, *v, &file->snapshot) : 0;
+		int res = file ? backup_find_snapshot(r->cl, *v, &file->snapshot, NULL) : 0;
 
 		if (res <= 0)
 			return res;
 	}
 	*out = base;
 	return 0;
+}
+
+static void describe_volume(struct run *r, const struct meta_volume *v, struct backup_file *file)
+{
+	const bool has_chosen_mode = v->mode == XBD_MODE_IN_SYNC && !*v->witness.node;
+	AUTO(copies) c = {0};
+
+	*file = (struct backup_file){.uuid = v->uuid,
+				     .shard_size = (uint64_t)v->shard_blocks * XBD_BLOCK_SIZE,
+				     .is_thin = v->thin,
+				     .is_encrypted = v->encrypted,
+				     .replicas = v->replicas,
+				     .min_copies = has_chosen_mode ? v->min_copies : 0};
+	memcpy(file->volume, v->name, sizeof(file->volume));
+	memcpy(file->class, v->class, sizeof(file->class));
+	if (!copies_ask(&c, r->cl, &r->nodes, v) && copies_used_in_all(&c) > 0)
+		file->data_bytes = (uint64_t)copies_used_in_all(&c) * XBD_BLOCK_SIZE;
 }
 
 /* An unresponsive owner is not fenced for a backup. */
@@ -153,19 +201,56 @@ static int take_snapshots(struct run *r, struct backup *b)
 	}
 	err = group_create_snapshot(r->cl, &names, OP_KEEP_OWNER, &s);
 	b->time = s.time_ns / NS_S;
-	for (b->n = 0; b->n < names.n; b->n++) {
-		const struct meta_volume *v = r->volumes.at[b->n];
-		struct backup_file *file = &b->at[b->n];
-
-		*file = (struct backup_file){.uuid = v->uuid,
-					     .snapshot = xbd_group_snapshot(s.id, b->n),
-					     .shard_size =
-						     (uint64_t)v->shard_blocks * XBD_BLOCK_SIZE,
-					     .is_thin = v->thin,
-					     .is_encrypted = v->encrypted};
-		memcpy(file->volume, v->name, sizeof(file->volume));
+	for (b->n = 0; !err && b->n < names.n; b->n++) {
+		describe_volume(r, r->volumes.at[b->n], &b->at[b->n]);
+		b->at[b->n].snapshot = xbd_group_snapshot(s.id, b->n);
 	}
 	return err;
+}
+
+/* The last backup's snapshots may hold the very space that the next ones lack. */
+static int make_room(struct run *r, struct backup *b, const struct backup **base)
+{
+	struct deadline d = {.timeout_ms = FREEING_MS, .pause_ms = 2000};
+	const struct failure first = cluster_save_failure(r->cl, 0);
+	int res = GUARD(BACKUP_MAKES_ROOM, drop_snapshots(r, NULL));
+
+	if (res <= 0) {
+		cluster_restore_failure(r->cl, &first);
+		return -ENOSPC;
+	}
+	cluster_note(r->cl,
+		     "the stores are nearly full, so the last backup's snapshot was deleted");
+	*base = NULL;
+	do
+		res = take_snapshots(r, b);
+	while (res == -ENOSPC && !cluster_wait(r->cl, &d));
+	return res;
+}
+
+static int explain_failure(struct run *r, const struct transfer *t, const struct backup_file *file,
+			   int err)
+{
+	const struct failure first = cluster_save_failure(r->cl, err);
+	AUTO(meta_volume) v = {0};
+
+	if (err == -XBD_EFILEFULL)
+		return cluster_fail(
+			r->cl, err,
+			"%s is full: free space there, or lower --retain or --full-every",
+			r->folder.path);
+	if (err != -EINTR && !cluster_get_volume(r->cl, file->volume, &v) &&
+	    !backup_find_snapshot(r->cl, &v, &file->snapshot, NULL))
+		return cluster_fail(r->cl, err,
+				    "the snapshot of volume %s was deleted meanwhile, as when its "
+				    "writes lack space: see \"xbd df\"",
+				    file->volume);
+	if (t->lost.n)
+		return cluster_fail(r->cl, err,
+				    "volume %s has no good copy of %s: overwrite or trim that, or "
+				    "restore an earlier backup; see \"xbd status\"",
+				    file->volume, RANGES_TEXT(&t->lost));
+	return cluster_restore_failure(r->cl, &first);
 }
 
 static int write_stream(struct run *r, const struct backup *b, const struct backup *base,
@@ -186,59 +271,82 @@ static int write_stream(struct run *r, const struct backup *b, const struct back
 	close(t.fd);
 	if (unsynced)
 		err = FILE_FAIL(r->cl->why, unsynced, "write", "the stream");
-	if (err == -XBD_EFILEFULL)
-		return cluster_fail(
-			r->cl, err,
-			"%s is full: free space there, or lower --retain or --full-every",
-			r->folder.path);
-	return err;
+	return err ? explain_failure(r, &t, file, err) : 0;
 }
 
 static int write_backup(struct run *r, bool is_full, struct backup *b)
 {
 	const struct backup *base = NULL;
-	int err = clean_up(r, NULL) ?: is_full ? 0 : choose_base(r, &base);
+	int err = clean_up(r, NULL);
 
+	if (!err && !is_full)
+		err = choose_base(r, &base);
+	err = err ?: folder_begin(&r->folder, b, (uint64_t)time(NULL)) ?: take_snapshots(r, b);
+	if (err == -ENOSPC)
+		err = make_room(r, b, &base);
 	if (base)
 		memcpy(b->base, base->name, sizeof(b->base));
-	err = err ?: folder_begin(&r->folder, b, (uint64_t)time(NULL)) ?: take_snapshots(r, b);
 	FOR_EACH (file, *b)
 		err = err ?: write_stream(r, b, base, file);
 	return err ?: folder_commit(&r->folder, b);
 }
 
+static int finish_backup(struct run *r, const struct backup *b)
+{
+	int err = clean_up(r, b);
+
+	if (GUARD(BACKUP_IS_RESTORABLE, r->state.runs.stock.is_broken))
+		return cluster_fail(
+			r->cl, -XBD_ECORRUPT,
+			"a file of its chain was lost or found damaged meanwhile: check "
+			"the storage of %s",
+			r->folder.path);
+	return err ? cluster_fail(r->cl, err, "backup %s is complete, but older ones remain: %s",
+				  b->name, r->cl->why)
+		   : 0;
+}
+
 static int run_locked(struct run *r, bool is_full, struct backup *b)
 {
-	int err = backup_announce_run(r->cl, &r->schedule, r->host, &r->announcement);
+	const struct backup_contents contents = backup_read_contents(r->cl, &r->nodes, &r->volumes);
 	struct failure first;
+	int err;
 
-	err = err ?: store_state(r) ?: write_backup(r, is_full, b);
+	r->state.runs.stock.access = FOLDER_PRESENT;
+	err = store_state(r) ?: write_backup(r, is_full, b);
 	if (!err) {
 		r->state.runs.newest = b->time;
-		err = clean_up(r, b);
-		return err ? cluster_fail(r->cl, err,
-					  "backup %s is complete, but older ones remain: %s",
-					  b->name, r->cl->why)
-			   : 0;
+		r->state.runs.contents = contents;
+		return finish_backup(r, b);
 	}
 	first = cluster_save_failure(r->cl, err);
 	(void)clean_up(r, NULL); /* else the next run does it */
 	return cluster_restore_failure(r->cl, &first);
 }
 
+/* It is announced before it touches the folder, which may block for any time. */
 int backup_run(struct cluster *cl, const struct xbd_uuid *schedule, bool is_full,
 	       struct backup *out)
 {
 	AUTO(run) r = {.cl = cl, .folder.cl = cl, .lock.fd = -1};
-	int err = load_schedule(&r, schedule), uncounted;
+	int unfollowed = backup_follow_volumes(cl), err = load_schedule(&r, schedule);
+	struct failure locking;
 
 	*out = (struct backup){0};
 	if (err || !r.volumes.n)
-		return err ?: backup_forget_deleted(cl);
+		return err ?: unfollowed;
+	err = backup_announce_run(cl, &r.schedule, r.host, &r.announcement);
+	if (err)
+		return err;
 	err = lock_folder(&r);
+	locking = cluster_save_failure(cl, err);
+	err = cluster_get_intent(cl, INTENT_RUNS, schedule, &r.state) ?: check_other_hosts(&r);
+	if (err)
+		return err;
+	err = cluster_restore_failure(cl, &locking);
 	/* Neither a concurrent run nor a host that lacks the folder makes the schedule fail. */
 	if (err == -ERR_LOCKED || (err && strcmp(r.host, r.schedule.host)))
 		return err;
-	uncounted = count_attempt(&r);
-	return uncounted ?: record_result(&r, err ?: run_locked(&r, is_full, out));
+	count_attempt(&r);
+	return record_result(&r, err ?: run_locked(&r, is_full, out));
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <time.h>
 
+#include "base/json_text.h"
 #include "control/commit/events.h"
 #include "control/query/ancestry.h"
 #include "control/query/mirrors.h"
@@ -12,6 +13,7 @@
 #define DEFAULT_EVERY_S	   86400u
 #define DEFAULT_FULL_EVERY 7u
 #define DEFAULT_RETAIN	   2u
+#define NAMES_MAX	   (2 * META_BACKUPS_MAX)
 
 struct edit {
 	struct cluster *cl;
@@ -64,6 +66,43 @@ static int load_edit(struct edit *e)
 	return err;
 }
 
+/* True: that was a change. Beyond the limit, the oldest names are forgotten. */
+static bool record_names(struct edit *e)
+{
+	json_t *names = e->all.names;
+	bool has_changed = false;
+
+	FOR_EACH (b, e->all) {
+		const struct backup_volumes volumes = backup_find_volumes(b, &e->volumes);
+
+		FOR_EACH (v, volumes) {
+			const char *name = (*v)->name, *uuid = UUID_TEXT(&(*v)->uuid);
+
+			if (!strcmp(get_text(names, name), uuid))
+				continue;
+			(void)json_object_del(names, name);
+			has_changed |= !json_object_set_new(names, name, json_string(uuid));
+		}
+	}
+	while (json_object_size(names) > NAMES_MAX + e->volumes.n)
+		(void)json_object_del(names, json_object_iter_key(json_object_iter(names)));
+	return has_changed;
+}
+
+static void forget_names(struct edit *e, const struct meta_volume *v)
+{
+	const char *name;
+	json_t *uuid;
+	void *next;
+
+	json_object_foreach_safe(e->all.names, next, name, uuid)
+	{
+		if (!strcmp(name, v->name) ||
+		    !strcmp(json_string_value(uuid) ?: "", UUID_TEXT(&v->uuid)))
+			(void)json_object_del(e->all.names, name);
+	}
+}
+
 /* It raises the revision, so that a restore of older metadata cannot end backups unnoticed. */
 static int store_edit(struct edit *e)
 {
@@ -91,6 +130,7 @@ static int run_edit(const struct edit *args, int (*change)(struct edit *e))
 
 		if (res <= 0)
 			return res;
+		(void)record_names(&e);
 		res = store_edit(&e);
 		if ((res != -XBD_ESTALE && res != -XBD_EEXISTS) || tries == CLUSTER_PUT_TRIES)
 			return res ?: 1;
@@ -256,11 +296,14 @@ int backup_add(struct cluster *cl, const struct group_names *volumes,
 
 static int remove_volume(struct edit *e)
 {
-	struct meta_backup *b = meta_backups_find(&e->all, &e->named.at[0]->uuid);
+	const struct meta_volume *v = e->named.at[0];
+	struct meta_backup *b = meta_backups_find(&e->all, &v->uuid);
+	const bool has_changed = b || backup_has_lost_schedule(&e->all, v);
 
 	if (b)
-		keep_volumes(b, &e->volumes, e->named.at[0]);
-	return b != NULL;
+		keep_volumes(b, &e->volumes, v);
+	forget_names(e, v);
+	return has_changed;
 }
 
 int backup_remove(struct cluster *cl, const char *volume)
@@ -270,23 +313,23 @@ int backup_remove(struct cluster *cl, const char *volume)
 
 	snprintf(names.at[0], sizeof(names.at[0]), "%s", volume);
 	res = run_edit(&(struct edit){cl, &names}, remove_volume);
-	if (res >= 0 && backup_drop_snapshots(cl, volume, NULL))
+	if (res >= 0 && backup_drop_snapshots(cl, volume, NULL) < 0)
 		cluster_note(cl, "repeat the command to delete the last backup's snapshot: %s",
 			     cl->why);
 	return res;
 }
 
-static int has_empty_schedule(struct edit *e)
+static int follow_volumes(struct edit *e)
 {
 	FOR_EACH (b, e->all)
 		if (!b->n)
 			return 1;
-	return 0;
+	return record_names(e);
 }
 
-int backup_forget_deleted(struct cluster *cl)
+int backup_follow_volumes(struct cluster *cl)
 {
-	int res = run_edit(&(struct edit){cl}, has_empty_schedule);
+	int res = run_edit(&(struct edit){cl}, follow_volumes);
 
 	return res < 0 ? res : 0;
 }
@@ -306,28 +349,5 @@ int backup_find_schedule(struct cluster *cl, const char *volume, struct meta_bac
 			"volume %s has no schedule: run \"xbd backup add %s --to DIRECTORY\"",
 			volume, volume);
 	*out = *b;
-	return 0;
-}
-
-int backup_list_due(struct cluster *cl, struct meta_backups *out)
-{
-	AUTO(meta_intents) intents = {0};
-	const time_t now = time(NULL);
-	char host[XBD_NAME_MAX + 1];
-	struct tm local = {0};
-	size_t n = 0;
-	int err = backups_load(cl, out);
-
-	if (err || !out->n || (err = cluster_list_intents(cl, &intents)))
-		return err;
-	(void)localtime_r(&now, &local);
-	event_name_host(cl->conf, host);
-	FOR_EACH (b, *out) {
-		const struct backup_state state = backup_read_state(b, &intents, NULL);
-
-		if (!strcmp(b->host, host) && backup_is_due(&state, (uint64_t)now, local.tm_gmtoff))
-			out->at[n++] = *b;
-	}
-	out->n = n;
 	return 0;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/guard.h"
 
 const struct backup_file *backup_find_file(const struct backup *b, const struct xbd_uuid *volume)
 {
@@ -48,21 +49,43 @@ const struct backup *series_find_base(const struct series *s, uint32_t full_ever
 	return newest - series_find_start(s, newest) + 1 < full_every ? newest : NULL;
 }
 
-static uint32_t count_later_chains(const struct series *s, const struct backup *b,
-				   const struct xbd_uuid *volume)
+/* Half an interval allows for a run that starts late. */
+struct retention series_plan_retention(uint32_t retain, uint32_t full_every, uint32_t every_s)
 {
-	uint32_t n = 0;
+	const uint64_t age_s = (uint64_t)(retain - 1) * full_every * every_s;
 
-	while (++b < s->at + s->n)
-		n += is_intact_full(b) && backup_find_file(b, volume);
-	return n;
+	XBD_ASSERT(retain && full_every);
+	return (struct retention){retain, age_s ? age_s - every_s / 2 : 0};
 }
 
-bool series_is_expired(const struct series *s, const struct backup *b, uint32_t retain)
+static bool has_enough_chains(const struct series *s, const struct backup *b,
+			      const struct xbd_uuid *volume, struct retention r)
 {
-	XBD_ASSERT(retain);
+	const uint64_t newest = s->at[s->n - 1].time;
+	bool reaches_back = !r.age_s;
+	uint32_t n = 0;
+
+	while (++b < s->at + s->n) {
+		if (!is_intact_full(b) || !backup_find_file(b, volume))
+			continue;
+		n++;
+		reaches_back |= b->time + r.age_s <= newest;
+	}
+	return n >= r.chains && !GUARD(RETENTION_IN_DAYS, !reaches_back);
+}
+
+static bool is_read(const struct series *s, const struct backup *b)
+{
+	while (!b->is_held && b + 1 < s->at + s->n && *b[1].base)
+		b++;
+	return b->is_held;
+}
+
+bool series_is_expired(const struct series *s, const struct backup *b, struct retention r)
+{
+	XBD_ASSERT(r.chains);
 	for (unsigned i = 0; i < b->n; i++)
-		if (count_later_chains(s, b, &b->at[i].uuid) < retain)
+		if (!has_enough_chains(s, b, &b->at[i].uuid, r))
 			return false;
-	return b->n;
+	return b->n && !GUARD(RETENTION_SPARES_READ, is_read(s, b));
 }

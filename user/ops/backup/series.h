@@ -21,6 +21,11 @@ struct backup_file {
 	uint64_t bytes;
 	uint64_t shard_size;
 	bool is_thin, is_encrypted;
+	/* Backups of version 0.1.5 lack these. */
+	uint32_t replicas;   /* 0 = not known */
+	uint32_t min_copies; /* not 0: in-sync mode was chosen */
+	uint64_t data_bytes; /* about as much as a restore writes; 0 = not known */
+	char class[XBD_NAME_MAX + 1];
 };
 
 struct backup {
@@ -29,6 +34,7 @@ struct backup {
 	uint64_t time;			  /* of its snapshots, in seconds since 1970 */
 	char damage[BACKUP_DAMAGE_BYTES]; /* "" = none is known */
 	bool is_marked; /* the damage is only known from an earlier verification */
+	bool is_held;	/* a restore reads it */
 	unsigned n;
 	struct backup_file at[XBD_GROUP_MAX];
 };
@@ -48,7 +54,18 @@ const struct backup *series_find_start(const struct series *s, const struct back
 bool series_can_restore(const struct series *s, const struct backup *b);
 /* The backup on which the next one may build; NULL = that must be a full one. */
 const struct backup *series_find_base(const struct series *s, uint32_t full_every);
-/* Its volumes are known, and each is in `retain` later full backups without known damage. */
-bool series_is_expired(const struct series *s, const struct backup *b, uint32_t retain);
+
+struct retention {
+	uint32_t chains;
+	uint64_t age_s; /* one of them must have begun so long before the newest backup */
+};
+
+/* What `retain` chains cover if all of them are of full length. */
+struct retention series_plan_retention(uint32_t retain, uint32_t full_every, uint32_t every_s);
+/*
+ * Its volumes are known, each is in enough later full backups without known damage, and no restore
+ * needs it.
+ */
+bool series_is_expired(const struct series *s, const struct backup *b, struct retention r);
 
 #endif

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/backup/snapshots.h"
 
-#include "control/query/book.h"
+#include "base/guard.h"
+#include "control/query/ask.h"
+#include "control/query/cuts.h"
+#include "engine/core/record.h"
 #include "ops/snapshot/snapshot.h"
 
-#define PREFIX "xbd-backup-"
+#define FREE_SHARE 10u /* with less, a store takes no snapshot */
 
 const char *backup_name_snapshot(const struct backup *b, char name[XBD_NAME_MAX + 1])
 {
-	snprintf(name, XBD_NAME_MAX + 1, PREFIX "%s", b->name);
+	snprintf(name, XBD_NAME_MAX + 1, BACKUP_SNAPSHOT_PREFIX "%s", b->name);
 	return name;
 }
 
@@ -26,24 +29,56 @@ static bool is_visible(const struct book_block *b)
 	return !(b->snapshot.flags & XBD_SNAPSHOT_HIDDEN);
 }
 
-int backup_has_snapshot(struct cluster *cl, const struct meta_volume *v,
-			const struct xbd_uuid *snapshot)
+int backup_find_snapshot(struct cluster *cl, const struct meta_volume *v, const struct xbd_uuid *id,
+			 struct xbd_book_snapshot *out)
 {
 	AUTO(book_blocks) book = {0};
 	int err = read_snapshots(cl, v, &book);
 
-	FOR_EACH (b, book)
-		if (!err && is_visible(b) && uuid_equal(&b->snapshot.id, snapshot))
-			return 1;
+	FOR_EACH (b, book) {
+		if (err || !is_visible(b) || !uuid_equal(&b->snapshot.id, id))
+			continue;
+		if (out)
+			*out = b->snapshot;
+		return 1;
+	}
 	return err;
+}
+
+static int take_answer(void *is_written, struct wire_call *call)
+{
+	*(bool *)is_written |= !call->err && call->info.flags & XBD_INFO_WRITTEN;
+	return 0;
+}
+
+int backup_was_written_since(struct cluster *cl, const struct meta_volume *v,
+			     const struct xbd_book_snapshot *s)
+{
+	bool is_written = false;
+	struct ask a = {
+		.cl = cl, .timeout_ms = WIRE_TIMEOUT_MS, .take = take_answer, .ctx = &is_written};
+	AUTO(nodes) nodes = {0};
+	int err = nodes_load(cl, &nodes);
+
+	FOR_ALL_MEMBERS (v, i, k) {
+		const struct meta_node *n = nodes_find(&nodes, node_in(v, i, k));
+		const struct xbd_send question = {.type = XBD_T_INFO,
+						  .shard = v->shards[i].id,
+						  .ver = i < s->nshards ? s->cut[i] : 0,
+						  .ver2 = XBD_INFO_CHECKED,
+						  .commit = rec_volume_tag(&v->uuid)};
+
+		if (n)
+			ask_add(&a, node_call(n, question, XBD_T_INFO_R, (struct call_tag){0}));
+	}
+	return ask_finish(&a) ?: err ?: is_written;
 }
 
 static bool is_obsolete(const struct book_block *b, const struct backup *kept)
 {
 	const char *name = b->snapshot.name;
 
-	return is_visible(b) && !strncmp(name, PREFIX, strlen(PREFIX)) &&
-	       strlen(name) == strlen(PREFIX) + BACKUP_NAME_BYTES - 1 &&
+	return is_visible(b) && backup_owns_snapshot(name) &&
 	       !(kept && !strcmp(name, BACKUP_SNAPSHOT(kept)));
 }
 
@@ -51,15 +86,47 @@ int backup_drop_snapshots(struct cluster *cl, const char *volume, const struct b
 {
 	AUTO(book_blocks) book = {0};
 	AUTO(meta_volume) v = {0};
-	int err = cluster_get_volume(cl, volume, &v) ?: read_snapshots(cl, &v, &book);
+	int err = cluster_get_volume(cl, volume, &v) ?: read_snapshots(cl, &v, &book), n = 0;
 
 	FOR_EACH (b, book) {
-		int res = err || !is_obsolete(b, kept)
-				  ? 0
-				  : snapshot_delete(cl, volume, b->snapshot.name, OP_KEEP_OWNER);
+		int res;
 
+		if (err || !is_obsolete(b, kept) || *b->snapshot.holds)
+			continue;
+		res = snapshot_delete(cl, volume, b->snapshot.name, OP_KEEP_OWNER);
+		n += res >= 0;
 		if (res < 0 && res != -EBUSY && res != -XBD_ENOTFOUND)
 			err = res;
 	}
-	return err;
+	return err ?: n;
+}
+
+static bool holds_scarce_space(struct cluster *cl, const struct nodes *nodes,
+			       const struct meta_volume *v)
+{
+	AUTO(copies) c = {0};
+
+	for (size_t i = 0; i < nodes->n; i++) {
+		const struct node_live *live = &nodes->live[i];
+		const char *node = nodes->node[i].name;
+
+		if (!live->here || live->free >= live->blocks / FREE_SHARE ||
+		    !node_count_shards(node, v, 1))
+			continue;
+		if (!c.of && (copies_ask(&c, cl, nodes, v) || cuts_survey_all(&c, 1, cl, nodes)))
+			return false;
+		if (copies_kept(&c, node))
+			return true;
+	}
+	return false;
+}
+
+void backup_give_way(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	if (GUARD(BACKUP_SPARES_OTHERS, holds_scarce_space(cl, nodes, v)) &&
+	    backup_drop_snapshots(cl, v->name, NULL) > 0)
+		cluster_record(cl,
+			       "deleted the snapshot of the last backup of %s, because a store is "
+			       "nearly full: the next backup is a full one",
+			       v->name);
 }

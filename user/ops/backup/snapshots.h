@@ -3,16 +3,24 @@
 #ifndef XBD_OPS_BACKUP_SNAPSHOTS_H
 #define XBD_OPS_BACKUP_SNAPSHOTS_H
 
-#include "control/cluster.h"
+#include "control/query/nodes.h"
 #include "ops/backup/series.h"
 
 #define BACKUP_SNAPSHOT(b) backup_name_snapshot(b, (char[XBD_NAME_MAX + 1]){0})
 const char *backup_name_snapshot(const struct backup *b, char name[XBD_NAME_MAX + 1]);
 
-/* Does the volume have this snapshot? 1 or 0, or an error. */
-int backup_has_snapshot(struct cluster *cl, const struct meta_volume *v,
-			const struct xbd_uuid *snapshot);
-/* Deletes the snapshots of all backups but `kept`, which may be NULL. Those with a hold stay. */
+/* Does the volume have this snapshot? 1 or 0, or an error. out may be NULL. */
+int backup_find_snapshot(struct cluster *cl, const struct meta_volume *v, const struct xbd_uuid *id,
+			 struct xbd_book_snapshot *out);
+/* Does any store say that the volume was written after this snapshot? 1 or 0, or an error. */
+int backup_was_written_since(struct cluster *cl, const struct meta_volume *v,
+			     const struct xbd_book_snapshot *s);
+/*
+ * Deletes the snapshots of all backups but `kept`, which may be NULL. Those with a hold stay.
+ * Returns their number, or an error.
+ */
 int backup_drop_snapshots(struct cluster *cl, const char *volume, const struct backup *kept);
+/* Deletes them if the volume's snapshots hold space on a node that is nearly full. */
+void backup_give_way(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v);
 
 #endif

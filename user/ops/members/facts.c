@@ -6,6 +6,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "control/query/backups.h"
+#include "ops/unit.h"
 #include "base/version.h"
 #include "control/admin/admin.h"
 #include "control/query/daemons.h"
@@ -196,6 +198,8 @@ static json_t *list_findings(const struct site *s, struct facts *f, const struct
 	if (err)
 		FINDINGS_ADD(&all, CHECK_FAILED, .other = s->conf.run_dir,
 			     .reason = xbd_strerror(err));
+	if (f->has_backups && unit_is_stopped(BACKUP_TIMER))
+		FINDINGS_ADD(&all, BACKUP_TIMER_STOPPED, 0);
 	(void)service_diagnose(&all, &s->conf, get_text(s->self, "name"));
 	list = relay_encode(&all, FINDINGS_MAX, &f->failed);
 	findings_free(&all);

@@ -15,6 +15,7 @@ struct facts {
 	int64_t daemons_ms;
 	int64_t problem_ms;    /* since when the agent has one; 0 = it has none */
 	int64_t no_service_ms; /* since when the export service is missing; 0 = it is not */
+	bool has_backups;      /* set by the caller: this host runs schedules */
 	int64_t etcd_ctime;
 	char etcd_version[32];
 };

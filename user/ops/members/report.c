@@ -7,7 +7,9 @@
 
 #include "base/minmax.h"
 #include "control/claim.h"
+#include "control/commit/events.h"
 #include "control/meta/lock.h"
+#include "control/query/backups.h"
 #include "control/query/host_reports.h"
 #include "control/query/nodes.h"
 #include "engine/health/managers.h"
@@ -21,6 +23,7 @@
 #define NODES_MS      15000 /* between two queries of the nodes, while all respond */
 #define UNREACHED_MS  15000
 #define UNREACHED_MAX 16u
+#define BACKUPS_MS    20000
 #define REVIEW_MS     300000
 
 struct reporter {
@@ -32,7 +35,7 @@ struct reporter {
 	json_t *published;
 	json_t *silent; /* by node: since when it has not responded to this host */
 	struct manager_gaps gaps;
-	int64_t published_ms, allowed_ms, review_ms, nodes_ms, locks_ms;
+	int64_t published_ms, allowed_ms, review_ms, nodes_ms, locks_ms, backups_ms;
 };
 
 /* The serial is the time, so that a restarted agent outranks the report that it has left. */
@@ -126,6 +129,19 @@ static void add_missing(struct reporter *r, json_t *report)
 	managers_report(&r->gaps, report, r->locks_ms);
 }
 
+static void look_for_backups(struct reporter *r)
+{
+	struct cluster cl = {.conf = &r->s->conf, .meta = r->meta};
+	AUTO(meta_backups) schedules = {0};
+	char host[XBD_NAME_MAX + 1];
+
+	if (clock_now_ms() < r->backups_ms)
+		return;
+	r->backups_ms = clock_now_ms() + BACKUPS_MS;
+	if (!backups_load(&cl, &schedules))
+		r->facts.has_backups = backups_run_on(&schedules, event_name_host(cl.conf, host));
+}
+
 static int publish(struct reporter *r)
 {
 	json_auto_t *report = facts_collect(r->s, &r->facts);
@@ -136,6 +152,8 @@ static int publish(struct reporter *r)
 		managers_observe(&r->gaps, NULL, now);
 	else
 		add_missing(r, report);
+	if (!err)
+		look_for_backups(r);
 	if (!err && (*get_text(report, "standbys") || get_flag(report, "service")))
 		add_unreached(r, report);
 	if (!err && r->allowed_ms - now < (int64_t)WRITE_BURST * WRITE_MS &&

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* backup restore: all folders are read, and every refusal is reported, before a volume is created.
+ */
+#include "cmd/backup.h"
+#include "cmd/volume.h"
+#include "control/query/service.h"
+#include "control/query/unlock.h"
+#include "ops/backup/choice.h"
+
+struct target {
+	struct restore restore;
+	char name[2 * XBD_NAME_MAX + 1];
+	int state; /* enum restore_target; negative = it is refused */
+};
+
+struct plan {
+	struct cli *c;
+	const char *only;
+	struct folder *folders; /* by argument */
+	struct picks picks;
+	struct target *targets; /* by pick */
+	struct restores restores;
+	int status;
+};
+
+static void plan_free(struct plan *p)
+{
+	for (unsigned i = 0; p->folders && i < p->c->line.nargs; i++)
+		folder_free(&p->folders[i]);
+	free(p->folders);
+	free(p->picks.at);
+	free(p->targets);
+	free(p->restores.at);
+}
+
+#define PICK_PATH(p, pick) FORMAT("%s/%s", (p)->folders[(pick)->folder].path, (pick)->backup->name)
+
+static int read_folders(struct plan *p)
+{
+	struct cli *c = p->c;
+
+	p->folders = calloc(c->line.nargs, sizeof(*p->folders));
+	for (unsigned i = 0; p->folders && i < c->line.nargs; i++) {
+		struct folder *f = &p->folders[i];
+		int res;
+
+		f->cl = &c->cluster;
+		res = backup_find_argument(c, i, f);
+		if (res < 0)
+			p->status = cli_result(c, res);
+		if (res)
+			continue;
+		backup_report_damage(f);
+		if (!picks_add(&p->picks, i, strrchr(f->path, '/') + 1, &f->series,
+			       f->named ?: &f->series.at[f->series.n - 1]))
+			return cli_result(c, cluster_fail_memory(&c->cluster));
+	}
+	p->targets = calloc(p->picks.n + 1, sizeof(*p->targets));
+	p->restores.at = calloc(p->picks.n + 1, sizeof(*p->restores.at));
+	if (!p->folders || !p->targets || !p->restores.at)
+		return cli_result(c, cluster_fail_memory(&c->cluster));
+	return p->picks.n ? 0 : p->status ?: cli_error(c, -ENOENT, NO_FOLDERS);
+}
+
+/* False: it is not restored, and that is no error. */
+static bool is_wanted(const struct plan *p, const struct pick *pick)
+{
+	if (p->only && strcmp(p->only, pick->name))
+		return false;
+	if (pick->verdict == PICK_DEPARTED)
+		cli_note("volume %s is not restored, as it has left its group; its last backup is "
+			 "%s",
+			 pick->name, PICK_PATH(p, pick));
+	if (pick->verdict == PICK_SUPERSEDED && pick->rival->verdict != PICK_AMBIGUOUS)
+		cli_note("volume %s: skipping %s for the newer %s", pick->name, PICK_PATH(p, pick),
+			 PICK_PATH(p, pick->rival));
+	return pick->verdict == PICK_TAKEN || pick->verdict == PICK_AMBIGUOUS;
+}
+
+/* An older backup is never chosen silently. Returns as backup_plan_restore. */
+static int plan_target(struct plan *p, const struct pick *pick, struct target *t)
+{
+	struct folder *f = &p->folders[pick->folder];
+	struct cluster *cl = &p->c->cluster;
+
+	if (pick->verdict == PICK_AMBIGUOUS)
+		return cluster_fail(cl, -XBD_EEXISTS,
+				    "%s and %s are of two volumes that had the name %s at the same "
+				    "time: name only one of their folders",
+				    PICK_PATH(p, pick), PICK_PATH(p, pick->rival), pick->name);
+	if (folder_check_chain(f, pick->backup))
+		return cluster_fail(
+			cl, -XBD_ECORRUPT,
+			"volume %s: backup %s cannot be restored: %s; name another one of "
+			"\"xbd backup list %s\"",
+			pick->name, pick->backup->name, cl->why, f->path);
+	t->restore.folder = f;
+	t->restore.backup = pick->backup;
+	t->restore.file = backup_find_file(pick->backup, &pick->uuid);
+	return backup_plan_restore(cl, &t->restore);
+}
+
+static int plan_targets(struct plan *p)
+{
+	struct cli *c = p->c;
+	bool has_any = false;
+
+	picks_decide(&p->picks, p->only);
+	for (size_t i = 0; i < p->picks.n; i++) {
+		const struct pick *pick = &p->picks.at[i];
+		struct target *t = &p->targets[i];
+
+		if (!is_wanted(p, pick))
+			continue;
+		has_any = true;
+		snprintf(t->name, sizeof(t->name), "%s%s", cmd_opt(&c->line, "prefix") ?: "",
+			 pick->name);
+		if (create_read_request(c, t->name, &t->restore.request))
+			return CMD_USAGE;
+		t->state = plan_target(p, pick, t);
+		if (t->state < 0 || t->state == TARGET_WAS_WRITTEN)
+			p->status = cli_result(c, t->state < 0 ? t->state : -XBD_EEXISTS);
+		if (c->cluster.lacks_metadata)
+			return p->status;
+	}
+	if (has_any)
+		return 0;
+	return cli_error(c, -XBD_ENOTFOUND, "--only: these backups have no volume %s", p->only);
+}
+
+/* The volumes of a group belong together. */
+static const struct target *find_refused_partner(const struct plan *p, const struct pick *pick)
+{
+	for (size_t i = 0; i < p->picks.n; i++)
+		if (p->picks.at[i].backup == pick->backup && p->targets[i].state < 0)
+			return &p->targets[i];
+	return NULL;
+}
+
+static void add_result(json_t *list, const struct restore *r, bool is_repeated)
+{
+	PACK_ITEM(list, "{s:s, s:s, s:I, s:b}", "name", r->request.name, "backup", r->backup->name,
+		  "time", (json_int_t)r->backup->time, "repeated", is_repeated);
+}
+
+static void list_restores(struct plan *p, json_t *list)
+{
+	for (size_t i = 0; i < p->picks.n; i++) {
+		const struct target *t = &p->targets[i], *refused;
+
+		if (!*t->name || t->state < 0 || t->state == TARGET_WAS_WRITTEN)
+			continue;
+		refused = find_refused_partner(p, &p->picks.at[i]);
+		if (t->state == TARGET_IS_RESTORED) {
+			cli_print(p->c,
+				  "volume %s is not restored again: it has the snapshot of backup "
+				  "%s\n",
+				  t->name, t->restore.backup->name);
+			add_result(list, &t->restore, true);
+		} else if (refused) {
+			cli_note("volume %s is not restored without %s, unless you add --only",
+				 t->name, refused->name);
+		} else {
+			p->restores.at[p->restores.n++] = t->restore;
+		}
+	}
+}
+
+static void explain_key(struct cluster *cl, const struct restore *r)
+{
+	const struct series *s = &r->folder->series;
+	const struct backup *newest = &s->at[s->n - 1];
+	AUTO(meta_volume) v = {0};
+	struct volume_key key;
+
+	if (!cluster_get_volume(cl, r->request.name, &v) && !encryption_unlock(cl, &v, &key)) {
+		volume_key_wipe(&key);
+		cli_note("volume %s is encrypted: each host that serves it needs its key", v.name);
+		return;
+	}
+	while (!backup_find_file(newest, &r->file->uuid))
+		newest--;
+	cli_note("volume %s is encrypted: each host that serves it needs the key that %s had at "
+		 "backup %s; on this host, %s",
+		 r->request.name, r->file->volume, newest->name, cl->why);
+}
+
+static int restore_volume(struct plan *p, struct restore *r, json_t *list)
+{
+	struct cli *c = p->c;
+	int err = backup_restore_volume(&c->cluster, &p->restores, r);
+
+	if (err)
+		return cli_error(c, err, "volume %s: %s", r->request.name, c->cluster.why);
+	(void)service_offers(&c->cluster,
+			     r->request.name); /* the next command may use its socket */
+	c->cluster.has_changed = true;
+	cli_print(c, "volume %s: restored from backup %s\n", r->request.name, r->backup->name);
+	if (r->file->is_encrypted)
+		explain_key(&c->cluster, r);
+	add_result(list, r, false);
+	return 0;
+}
+
+int cmd_backup_restore(struct cli *c)
+{
+	AUTO(plan) p = {.c = c, .only = cmd_opt(&c->line, "only")};
+	json_auto_t *list = json_array();
+	int status = read_folders(&p) ?: plan_targets(&p);
+
+	if (status)
+		return status;
+	list_restores(&p, list);
+	process_catch_stop();
+	backup_hold_all(&c->cluster, &p.restores);
+	FOR_EACH (r, p.restores) {
+		if (process_is_stopping())
+			return p.status ?: cli_error(c, -EINTR, "interrupted");
+		p.status = restore_volume(&p, r, list) ?: p.status;
+	}
+	return p.status ?: cli_pack(c, "{s:O}", "volumes", list);
+}

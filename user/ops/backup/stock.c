@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
+#include "control/commit/commit.h"
+#include "ops/backup/backup.h"
+
+struct backup_stock backup_take_stock(const struct series *s, uint64_t newest)
+{
+	struct backup_stock stock = {.is_broken = s->n && !series_can_restore(s, &s->at[s->n - 1])};
+	bool has_newest = !newest;
+
+	FOR_EACH (b, *s) {
+		stock.damaged += !series_can_restore(s, b);
+		has_newest |= b->time >= newest;
+	}
+	stock.is_broken |= !has_newest;
+	return stock;
+}
+
+int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock)
+{
+	json_auto_t *claims = NULL;
+	struct meta_intent state;
+	struct backup_stock *known = &state.runs.stock;
+	int err = cluster_open(cl, false) ?: cluster_get_intent(cl, INTENT_RUNS, &b->id, &state);
+
+	if (err)
+		return err;
+	stock.is_broken |= known->is_broken;
+	if (stock.access != FOLDER_PRESENT)
+		stock.damaged = known->damaged;
+	if (stock.is_broken == known->is_broken && stock.damaged == known->damaged &&
+	    stock.access == known->access)
+		return 0;
+	err = claims_load(cl, &claims);
+	if (err || backup_find_runner(b, claims, NULL))
+		return err;
+	*known = stock;
+	return intent_store(cl, &state);
+}
+
+/* A copy of the folder elsewhere says nothing about the schedule. */
+void backup_report_damage(const struct folder *f)
+{
+	const struct backup_stock stock = backup_take_stock(&f->series, 0);
+	const struct failure cause = cluster_save_failure(f->cl, 0);
+	AUTO(meta_backups) schedules = {0};
+
+	if (!GUARD(DAMAGE_IS_REPORTED, stock.damaged))
+		return;
+	(void)backups_load(f->cl, &schedules);
+	FOR_EACH (b, schedules)
+		if (!strcmp(b->folder, f->path) && !folder_check_owner(f, &b->owner))
+			(void)backup_record_stock(f->cl, b, stock);
+	cluster_restore_failure(f->cl, &cause);
+}

@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * A file server can block a process for any time, and systemd does not start the timer's unit while
+ * it still runs. So each file system has a child process, and this one never touches a folder.
+ */
+#include <mntent.h>
+#include <signal.h>
+#include <time.h>
+
+#include "base/guard.h"
+#include "control/commit/events.h"
+#include "ops/backup/backup.h"
+#include "ops/backup/snapshots.h"
+#include "ops/child.h"
+#include "sys/io/clock.h"
+#include "sys/io/shmem.h"
+
+#define TICK_MS	 60000
+#define CHECK_MS 45000 /* disks that sleep take half a minute */
+#define STOP_MS	 15000
+
+/* Shared with the child. */
+struct job {
+	struct meta_backup schedule;
+	uint64_t newest;
+	bool is_due, backs_off;
+	_Atomic int64_t check_ms; /* when it began to read the folder; 0 = it does not */
+	_Atomic bool has_ended;
+	bool is_reported;
+	struct backup_result result;
+};
+
+struct jobs {
+	struct job *at;
+	size_t n;
+	bool is_full;
+};
+
+struct target {
+	struct target *next;
+	char mount[META_FOLDER_MAX];
+	struct shmem memory;
+	struct jobs jobs;
+	struct child child;
+};
+
+struct timer {
+	struct backup_timer *user;
+	struct cluster *cl;
+	struct target *targets;
+};
+
+static void run_job(struct cluster *cl, struct job *j, bool is_full)
+{
+	j->result.err = backup_run(cl, &j->schedule.id, is_full, &j->result.backup);
+	memcpy(j->result.why, cl->why, sizeof(cl->why));
+	cluster_close(cl); /* a send may have left a read-only copy of the metadata */
+	j->has_ended = true;
+}
+
+/* True: a backup is needed now. */
+static bool check_folder(struct cluster *cl, struct job *j)
+{
+	struct backup_stock stock = {.access = FOLDER_MISSING};
+	AUTO(folder) f = {.cl = cl};
+
+	memcpy(f.path, j->schedule.folder, sizeof(j->schedule.folder));
+	j->check_ms = clock_now_ms();
+	if (!folder_check_owner(&f, &j->schedule.owner) && !folder_read(&f))
+		stock = backup_take_stock(&f.series, j->newest);
+	j->check_ms = 0;
+	if (backup_record_stock(cl, &j->schedule, stock))
+		cluster_note(cl, "%s", cl->why);
+	return stock.is_broken;
+}
+
+static int run_jobs(struct cluster *cl, const void *arg)
+{
+	const struct jobs *all = arg;
+
+	process_catch_stop();
+	FOR_EACH (j, *all)
+		if (j->is_due && !process_is_stopping())
+			run_job(cl, j, all->is_full);
+	FOR_EACH (j, *all) {
+		if (j->is_due || process_is_stopping())
+			continue;
+		if (GUARD(TIMER_CHECKS_FOLDER, check_folder(cl, j)) && !j->backs_off)
+			run_job(cl, j, false);
+		j->has_ended = true;
+	}
+	return 0;
+}
+
+/* By the table of mounts, as a question to the file system could block. */
+static void find_mount(const char *folder, char mount[META_FOLDER_MAX])
+{
+	FILE *table = fopen("/proc/self/mounts", "re");
+	char line[2 * PATH_MAX];
+	struct mntent m;
+
+	snprintf(mount, META_FOLDER_MAX, "%.*s", table ? 0 : (int)(strrchr(folder, '/') - folder),
+		 folder);
+	while (table && getmntent_r(table, &m, line, sizeof(line))) {
+		const size_t len = strlen(m.mnt_dir);
+
+		if (len > strlen(mount) && !strncmp(folder, m.mnt_dir, len) &&
+		    (!folder[len] || folder[len] == '/'))
+			memcpy(mount, m.mnt_dir, len + 1);
+	}
+	if (table)
+		fclose(table);
+}
+
+/* NULL = no memory. */
+static struct target *find_target(struct timer *t, const struct meta_backup *b, size_t jobs_max)
+{
+	struct target wanted = {.next = t->targets}, *found = t->targets;
+
+	if (GUARD(TIMER_SEPARATES_TARGETS, true))
+		find_mount(b->folder, wanted.mount);
+	while (found && strcmp(found->mount, wanted.mount))
+		found = found->next;
+	if (found)
+		return found;
+	if (shmem_create(&wanted.memory, jobs_max * sizeof(struct job)) ||
+	    !(found = malloc(sizeof(*found)))) {
+		shmem_close(&wanted.memory);
+		return NULL;
+	}
+	wanted.jobs.at = wanted.memory.data;
+	*found = wanted;
+	return t->targets = found;
+}
+
+static long find_offset(uint64_t seconds)
+{
+	struct tm local = {0};
+
+	(void)localtime_r(&(time_t){(time_t)seconds}, &local);
+	return local.tm_gmtoff;
+}
+
+struct tick {
+	struct meta_backups schedules;
+	struct meta_volumes volumes;
+	struct meta_intents intents;
+	struct nodes nodes;
+	json_t *claims;
+	char host[XBD_NAME_MAX + 1];
+};
+
+static void tick_free(struct tick *k)
+{
+	meta_backups_free(&k->schedules);
+	meta_volumes_free(&k->volumes);
+	meta_intents_free(&k->intents);
+	nodes_free(&k->nodes);
+	json_decref(k->claims);
+}
+
+/* Keeps only the schedules of this host that it is not running already. */
+static int load_tick(struct cluster *cl, struct tick *k)
+{
+	int err = backups_load(cl, &k->schedules);
+	size_t n = 0;
+
+	if (err || !k->schedules.n || (err = claims_load(cl, &k->claims)))
+		return err;
+	event_name_host(cl->conf, k->host);
+	FOR_EACH (b, k->schedules)
+		if (!strcmp(b->host, k->host) &&
+		    strcmp(backup_find_runner(b, k->claims, NULL) ?: "", k->host))
+			k->schedules.at[n++] = *b;
+	k->schedules.n = n;
+	if (!n)
+		return 0;
+	(void)backup_follow_volumes(cl); /* or at the next tick */
+	return cluster_list_volumes(cl, &k->volumes) ?: cluster_list_intents(cl, &k->intents) ?: nodes_load(cl, &k->nodes);
+}
+
+static int add_job(struct timer *t, const struct tick *k, const struct meta_backup *b)
+{
+	const struct backup_volumes volumes = backup_find_volumes(b, &k->volumes);
+	struct backup_state state = backup_read_state(b, &k->intents, NULL);
+	struct target *target = find_target(t, b, k->schedules.n);
+	const uint64_t now = (uint64_t)time(NULL);
+	const struct backup_offsets offsets = {find_offset(state.newest), find_offset(now)};
+	struct job *j;
+
+	if (!target)
+		return cluster_fail_memory(t->cl);
+	if (target->child.pid || !volumes.n)
+		return 0;
+	state.present = backup_read_contents(t->cl, &k->nodes, &volumes);
+	j = &target->jobs.at[target->jobs.n++];
+	j->schedule = *b;
+	j->newest = state.newest;
+	j->is_due = backup_is_due(&state, now, offsets);
+	j->backs_off = backup_backs_off(&state, now);
+	return 0;
+}
+
+/* The owner of a volume sees only its own writes fail. */
+static void spare_other_volumes(struct cluster *cl, struct tick *k, const struct jobs *started)
+{
+	if (!k->nodes.live && nodes_ask(cl, &k->nodes))
+		return;
+	FOR_EACH (j, *started) {
+		const struct backup_volumes volumes =
+			backup_find_volumes(&j->schedule, &k->volumes);
+
+		FOR_EACH (v, volumes)
+			if (!j->is_due)
+				backup_give_way(cl, &k->nodes, *v);
+	}
+}
+
+static int start_targets(struct timer *t, bool is_full)
+{
+	AUTO(tick) k = {0};
+	int err = load_tick(t->cl, &k);
+
+	FOR_EACH (b, k.schedules)
+		err = err ?: add_job(t, &k, b);
+	for (struct target *target = t->targets; !err && target; target = target->next) {
+		if (target->child.pid || !target->jobs.n)
+			continue;
+		target->jobs.is_full = is_full;
+		spare_other_volumes(t->cl, &k, &target->jobs);
+		err = child_start(t->cl, &target->child, run_jobs, &target->jobs,
+				  sizeof(target->jobs));
+	}
+	cluster_close(t->cl);
+	return err;
+}
+
+static void end_hung_check(struct timer *t, struct target *target)
+{
+	bool is_hung = false;
+
+	FOR_EACH (j, target->jobs) {
+		const int64_t since_ms = j->check_ms;
+
+		is_hung |= !j->is_reported && since_ms && clock_now_ms() - since_ms > CHECK_MS;
+	}
+	if (!is_hung)
+		return;
+	process_signal(target->child.pid, SIGKILL);
+	FOR_EACH (j, target->jobs) {
+		if (j->has_ended)
+			continue;
+		j->is_reported = true;
+		if (backup_record_stock(t->cl, &j->schedule,
+					(struct backup_stock){.access = FOLDER_HUNG}))
+			cluster_note(t->cl, "%s", t->cl->why);
+	}
+	cluster_close(t->cl);
+}
+
+/* False: it has ended, and all its results are reported. */
+static bool follow_target(struct timer *t, struct target *target)
+{
+	const bool has_crashed =
+		target->child.pid && !child_is_running(&target->child) && target->child.result;
+
+	FOR_EACH (j, target->jobs) {
+		if (has_crashed && j->is_due && !j->has_ended) {
+			j->result = (struct backup_result){-ECHILD,
+							   "its process has failed or was killed"};
+			j->has_ended = true;
+		}
+		if (j->has_ended && !j->is_reported) {
+			j->is_reported = true;
+			t->user->report(t->user, &j->schedule, &j->result);
+		}
+	}
+	if (target->child.pid)
+		end_hung_check(t, target);
+	return target->child.pid;
+}
+
+static void follow_targets(struct timer *t, bool gives_up)
+{
+	for (struct target **at = &t->targets, *target; (target = *at);) {
+		if (follow_target(t, target) && !gives_up) {
+			at = &target->next;
+			continue;
+		}
+		*at = target->next;
+		shmem_close(&target->memory);
+		free(target);
+	}
+}
+
+static void signal_targets(const struct timer *t, int signo)
+{
+	for (const struct target *target = t->targets; target; target = target->next)
+		if (target->child.pid)
+			process_signal(target->child.pid, signo);
+}
+
+/* Not child_stop(), because a process may hang in the kernel even after SIGKILL. */
+static void stop_targets(struct timer *t)
+{
+	const int64_t until_ms = clock_now_ms() + STOP_MS;
+
+	signal_targets(t, SIGTERM);
+	for (; t->targets && clock_now_ms() < until_ms; follow_targets(t, false))
+		clock_sleep_ms(50);
+	signal_targets(t, SIGKILL);
+	follow_targets(t, true);
+}
+
+int backup_run_due(struct backup_timer *user)
+{
+	struct timer t = {user, user->cl};
+	int64_t tick_ms = clock_now_ms() + TICK_MS;
+	struct deadline d = {.timeout_ms = UINT_MAX};
+	int err = start_targets(&t, user->is_full);
+	const struct failure first = cluster_save_failure(t.cl, err);
+
+	for (follow_targets(&t, false); t.targets; follow_targets(&t, false)) {
+		if (cluster_wait(t.cl, &d) == -EINTR) {
+			stop_targets(&t);
+			return cluster_fail(t.cl, -EINTR, "interrupted");
+		}
+		deadline_note_progress(&d);
+		if (clock_now_ms() < tick_ms)
+			continue;
+		tick_ms = clock_now_ms() + TICK_MS;
+		if (start_targets(&t, false))
+			cluster_note(t.cl, "%s", t.cl->why);
+	}
+	return cluster_restore_failure(t.cl, &first);
+}

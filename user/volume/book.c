@@ -272,11 +272,13 @@ void volume_run_ledger(struct volume *vol)
 {
 	int state;
 
+	volume_give_way(vol);
 	vol->has_input |= ledger_tick(vol->ledger, volume_now(vol));
 	if (vol->book_generation == ledger_generation(vol->ledger))
 		return;
 	vol->book_generation = ledger_generation(vol->ledger);
 	follow_mirror(vol);
+	volume_offer_space(vol);
 	volume_gate_follow_book(vol);
 	state = ledger_state(vol->ledger);
 	if (state == vol->book_state)

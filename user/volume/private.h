@@ -153,6 +153,11 @@ json_t *volume_describe_book(const struct volume *vol);
 /* After co_tick. */
 void volume_run_ledger(struct volume *vol);
 
+/* give_way.c */
+/* When the book has changed. */
+void volume_offer_space(struct volume *vol);
+void volume_give_way(struct volume *vol);
+
 /* mirror_gate.c */
 void volume_gate_follow_book(struct volume *vol);
 void volume_gate_note_event(struct volume *vol, enum co_event what);

@@ -457,5 +457,9 @@ uint64_t co_mem_bytes(const struct co *co);
  * -ENOSPC: a store has only the space left that it reserves for clients.
  */
 int co_take_space(struct co *co, uint64_t offset, uint64_t bytes);
+/* Can the caller free space? Then a client's write that lacks it first waits for that. */
+void co_offer_space(struct co *co, bool can_free);
+/* True once after an offer: the caller must free the space now. */
+bool co_claim_offered_space(struct co *co);
 
 #endif

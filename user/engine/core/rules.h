@@ -173,6 +173,8 @@
 	X(O9_NO_CUT, "no snapshot is taken that only the space of other volumes could keep")       \
 	X(O9_BALANCE, "an optional move promises no space that its target lacks")                  \
 	X(O9_WAY_OUT, "the changes that free space or undo a step work on full stores")            \
+	X(O9_GIVE_WAY,                                                                             \
+	  "the snapshot of a backup is deleted before a write fails for lack of space")            \
 	X(O4_PROGRESS, "a step that makes no progress gives way")                                  \
 	X(O8_HOLD, "a held snapshot is kept")                                                      \
 	X(O8_EXPIRE, "a reader that starts during retention is either seen or refused")            \

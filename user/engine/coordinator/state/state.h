@@ -377,6 +377,12 @@ struct co_pace {
 
 #define CO_CONFIRMED UINT32_MAX
 
+/* Space that the caller can free for writes. Owner: write/space.c */
+struct co_spare {
+	enum { SPARE_NONE, SPARE_OFFERED, SPARE_WANTED } state;
+	uint64_t until; /* writes that lack space wait for it */
+};
+
 struct co {
 	struct co_config cfg;
 	struct co_effects effects;
@@ -403,6 +409,7 @@ struct co {
 	struct co_taking taking;
 	struct co_fill *fill; /* NULL without co_effects.next_cut. Owner: history/fill.c */
 	struct co_headroom headroom;
+	struct co_spare spare;
 	struct co_host host[CO_NODES_MAX];
 	struct co_node node[CO_NODES_MAX];
 	struct co_lane *lane;

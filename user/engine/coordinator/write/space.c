@@ -9,6 +9,8 @@
 #include "engine/core/lease_list.h"
 
 #define REPORT_NS (60000 * NS_MS) /* one report for a store that is around the limit */
+#define SPARE_NS  (20000 * NS_MS) /* less than the usual timeout of a guest */
+#define SPARE_OPS 8u		  /* for the change of the book that frees the space */
 
 /* The fewest stores that a write has to be on. */
 static unsigned fewest_copies(const struct co_shard *sh)
@@ -87,6 +89,32 @@ static bool is_short(const struct co_op *op, bool certain)
 	       count_bits(there & ~full) < fewest_copies(sh);
 }
 
+void co_offer_space(struct co *co, bool can_free)
+{
+	if (co->spare.state != SPARE_WANTED)
+		co->spare.state = can_free ? SPARE_OFFERED : SPARE_NONE;
+}
+
+bool co_claim_offered_space(struct co *co)
+{
+	if (co->spare.state != SPARE_WANTED)
+		return false;
+	co->spare.state = SPARE_NONE;
+	return true;
+}
+
+/* Instead of a refusal. */
+static bool await_spare(const struct co_op *op)
+{
+	struct co *co = op->sh->co;
+
+	if (op->req->in_book || op->req->step != REQ_OF_CLIENT)
+		return false;
+	if (co->spare.state == SPARE_OFFERED && XBD_RULE(O9_GIVE_WAY))
+		co->spare = (struct co_spare){SPARE_WANTED, co->now + SPARE_NS};
+	return co->now < co->spare.until && co->operations.used + SPARE_OPS <= co->cfg.ops_max;
+}
+
 static void refuse_write(struct co_op *op)
 {
 	struct co *co = op->sh->co;
@@ -136,7 +164,7 @@ enum co_space_answer co_space_check(struct co_op *op, bool writing)
 	if (op->write.space == SPACE_HELD || !is_short(op, false) || may_lead_out(op))
 		return SPACE_IS_THERE;
 	if (op->write.space == SPACE_GROWS) {
-		if (is_short(op, true))
+		if (is_short(op, true) && !await_spare(op))
 			refuse_write(op);
 		else
 			co_op_block(op);
@@ -180,7 +208,8 @@ bool co_space_waits_for(struct co_op *op, uint8_t slot)
 		return false;
 	op->write.refused |= bit8(slot);
 	op->write.again_at[slot] = sh->co->now + RTO_MAX_NS;
-	if (!op->write.acked && !(there & ~op->write.refused) && !is_divided(sh))
+	if (!op->write.acked && !(there & ~op->write.refused) && !is_divided(sh) &&
+	    !await_spare(op))
 		co_want_new_epoch(sh);
 	return true;
 }

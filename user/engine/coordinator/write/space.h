@@ -11,6 +11,8 @@
  * Stores may refuse a write all the same: several volumes share them. Then it waits for space, and
  * is tried again; the others go on. When no store has taken it, a new epoch keeps late copies out,
  * and it ends with ENOSPC as well.
+ *
+ * Both first wait for a while if the caller has offered to free space.
  */
 #ifndef XBD_CO_SPACE_H
 #define XBD_CO_SPACE_H

@@ -37,6 +37,8 @@ void faults_stall(struct process *p, enum feature fault)
 
 void on_fuse(void)
 {
+	if (has(WITH_BACKUPS))
+		backups_on_fuse();
 	if (!sim.has_faults)
 		return;
 	if (!has(FAULT_kill) || (has(FAULT_stall) && chance(50))) {

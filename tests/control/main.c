@@ -33,6 +33,7 @@ static const char *const feature_names[] = {
 	"family",
 	"mirror",
 	"service",
+	"backups",
 	FAULTS(X)
 #undef X
 };
@@ -252,7 +253,8 @@ static int find_ablated_rule(void)
 static unsigned find_uncovered(void)
 {
 	if (options.seeds == 1 || options.without ||
-	    options.with & (1ull << WITH_FAMILY | 1ull << WITH_MIRROR | 1ull << WITH_SERVICE))
+	    options.with & (1ull << WITH_FAMILY | 1ull << WITH_MIRROR | 1ull << WITH_SERVICE |
+			    1ull << WITH_BACKUPS))
 		return FEATURE_COUNT;
 	for (unsigned f = 0; f < ACTION_COUNT; f++)
 		if (!shared->coverage[f])

@@ -8,7 +8,8 @@ control_sim_src = files('client.c', 'command.c', 'faults.c', 'holds.c', 'main.c'
     'mirror/actions.c', 'mirror/application.c', 'mirror/history.c', 'mirror/link.c', 'mirror/port.c', 'mirror/recovery.c',
     'mirror/catch_up.c', 'mirror/regroup.c',
     'mirror/sites.c', 'port.c', 'script/clients.c', 'script/cluster.c', 'script/commands.c', 'script/play.c',
-    'script/service.c', 'service/guests.c', 'service/link.c', 'service/operator.c', 'service/systemd.c',
+    'script/backups.c', 'script/service.c', 'backups.c', 'seam/nas.c',
+    'service/guests.c', 'service/link.c', 'service/operator.c', 'service/systemd.c',
     'space.c', 'seam/ballast.c', 'seam/passing.c', 'seam/shmem.c',
     'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
     'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/older.c', 'seam/process.c', 'seam/system.c')
@@ -61,12 +62,15 @@ endforeach
 
 test('control plane simulator, service', by_length,
     args: [control_sim, '--with', 'service', '--seeds', '400|10000', '--jobs', '2'], suite: 'sim', timeout: 900)
+test('control plane simulator, backups', by_length,
+    args: [control_sim, '--with', 'backups', '--seeds', '100|5000', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('control plane simulator, mirror', by_length,
     args: [control_sim, '--with', 'mirror', '--seeds', '80|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
 
 foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
         'older', 'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
+        'backups', 'backups_restore', 'backups_space',
         'clients', 'service', 'service_names', 'service_remote', 'service_writers']
     test('control plane scenarios, ' + name, by_length,
         args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')],

@@ -199,6 +199,10 @@ static int direct(void *arg)
 		service_run_seed();
 		return 0;
 	}
+	if (has(WITH_BACKUPS)) {
+		backups_run_seed();
+		return 0;
+	}
 	if (has(WITH_FAMILY)) {
 		start_managers();
 		family_run();
@@ -227,7 +231,7 @@ void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without)
 	heap_reset();
 	world.prng = prng_make(seed, 0);
 	for (unsigned f = 0; f < FEATURE_COUNT; f++)
-		if (f != WITH_SERVICE)
+		if (f != WITH_SERVICE && f != WITH_BACKUPS)
 			sim.features |= (uint64_t)chance(f == DO_snapshot    ? 90
 							 : f <= WITH_MANAGER ? 60
 							 : f < FAULT_kill    ? 15
@@ -235,6 +239,8 @@ void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without)
 					<< f;
 	if (with >> WITH_SERVICE & 1) /* its model knows neither */
 		without |= 1ull << FAULT_restore | 1ull << FAULT_full;
+	if (with >> WITH_BACKUPS & 1) /* it moves the clocks itself */
+		without |= 1ull << FAULT_skew;
 	sim.features = ((sim.features & ~(1ull << WITH_MIRROR)) | with) & ~without;
 	build_machines();
 }

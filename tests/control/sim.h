@@ -52,8 +52,9 @@ enum feature {
 	WITH_ENCRYPTION,
 	WITH_CHAIN,
 	WITH_FAMILY,
-	WITH_MIRROR, /* only on request, as is the next */
+	WITH_MIRROR, /* only on request, as are the next two */
 	WITH_SERVICE,
+	WITH_BACKUPS,
 #define X(name) FAULT_##name,
 	FAULTS(X)
 #undef X
@@ -232,6 +233,10 @@ void family_run(void);
 
 /* mirror/sites.c */
 void sites_run(void);
+
+/* backups.c */
+void backups_run_seed(void);
+void backups_on_fuse(void);
 
 /* holds.c */
 struct command *do_hold(void);

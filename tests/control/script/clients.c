@@ -6,8 +6,8 @@
 
 #define PATIENCE_NS (20 * NS_S) /* a client that waits longer counts as refused */
 
-/* Also connects. False = the export has ended, or keeps the client waiting. */
-static bool await_port(struct port *p)
+/* Also connects. */
+bool script_await_port(struct port *p)
 {
 	const uint64_t begin = world.now;
 
@@ -33,7 +33,7 @@ static const char *open_job(struct statement *s, bool is_program)
 	struct command *c = *job = start_export(s->host, s->rest);
 
 	c->is_program = is_program;
-	return await_port(c->port) ? SCRIPT_OK : SCRIPT_FAILS;
+	return script_await_port(c->port) ? SCRIPT_OK : SCRIPT_FAILS;
 }
 
 const char *play_open(struct statement *s)
@@ -61,7 +61,7 @@ static bool transfer(struct port *p, enum blk_op op, uint64_t block, uint64_t va
 	p->request = (struct blk_request){
 		.op = op, .offset = block * XBD_BLOCK_SIZE, .len = sizeof(p->data), .iov = &p->iov};
 	p->is_queued = true;
-	if (!await_port(p) || p->request.result)
+	if (!script_await_port(p) || p->request.result)
 		return false;
 	for (unsigned i = 0; i < WORDS; i++)
 		if (p->data[i] != value)
@@ -77,7 +77,7 @@ static const char *use_volume(struct statement *s, enum blk_op op)
 	struct command *c = open ?: start_export(s->host, name);
 	const uint64_t value = take_number(s), first = *s->rest ? take_number(s) : 0;
 	const uint64_t count = *s->rest ? take_number(s) : 0;
-	bool is_done = await_port(c->port);
+	bool is_done = script_await_port(c->port);
 
 	*script_variable("last", "") = c;
 	for (unsigned i = 0; is_done && i < (count ?: COUNT(blocks)); i++)
@@ -121,5 +121,5 @@ const char *play_trim(struct statement *s)
 
 	p->request = (struct blk_request){.op = BLK_TRIM, .len = take_number(s) * XBD_BLOCK_SIZE};
 	p->is_queued = true;
-	return await_port(p) && !p->request.result ? SCRIPT_OK : SCRIPT_FAILS;
+	return script_await_port(p) && !p->request.result ? SCRIPT_OK : SCRIPT_FAILS;
 }

@@ -274,9 +274,12 @@ const char *play_snapshots(struct statement *s)
 
 const char *play_find(struct statement *s)
 {
-	const char *name;
+	const char *kind = take_word(s), *name;
 
-	if (!strcmp(take_word(s), "volume")) {
+	if (!strcmp(kind, "path")) {
+		name = take_word(s);
+		name = script_find_path(name, (int)strtol(s->rest, NULL, 10));
+	} else if (!strcmp(kind, "volume")) {
 		name = metadata_find_key(format("volume/%s", s->rest), 0);
 		name = name ? strchr(name, '/') + 1 : NULL;
 	} else {

@@ -23,7 +23,8 @@
 	X(drop) X(heal) X(fill) X(mark) X(restore) X(unchanged) X(keys) X(shards) \
 	X(without) X(divide) X(members) X(damage) X(renames) X(roster) \
 	X(format) X(garble) X(node) X(strew) X(program) \
-	X(service) X(guest) X(remote) X(get) X(put) X(await) X(leave) X(size)
+	X(service) X(guest) X(remote) X(get) X(put) X(await) X(leave) X(size) \
+	X(nas) X(backups) X(days)
 /* clang-format on */
 
 struct statement {
@@ -51,6 +52,14 @@ void **script_variable(const char *kind, const char *name);
 struct command *script_start(unsigned host, const char *line);
 /* Waits for its end, and returns its result. */
 const char *script_await(struct command *c);
+
+/* clients.c: false = the export has ended, or keeps the client waiting. */
+struct port;
+bool script_await_port(struct port *p);
+
+/* backups.c: the nth path on the file servers that matches, from the end if negative; or NULL. */
+const char *script_find_path(const char *pattern, int n);
+void script_advance_days(unsigned days);
 
 /* cluster.c: the last mirror record that a store has written. */
 const struct xbd_book_mirror *script_mirror(void);

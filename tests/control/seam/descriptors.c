@@ -77,6 +77,8 @@ uint64_t descriptor_ready_at(int fd)
 	d->waiter = task_current();
 	if (d->kind == FD_DATAGRAM)
 		return datagram_ready_at(d);
+	if (d->kind == FD_FILE)
+		return nas_ready_at(d->file->path);
 	if (d->kind == FD_LISTENER)
 		return d->backlog ? 0 : NEVER;
 	if (d->position < d->input.len || d->parcels || d->is_shut)
@@ -178,6 +180,10 @@ REPLACE(ssize_t, read, int fd, void *bytes, size_t len)
 	struct descriptor *d = find_own(fd);
 	const struct buffer *from = d->kind == FD_FILE ? &d->file->content : &d->input;
 
+	if (d->kind == FD_FILE && nas_has(d->file->path))
+		nas_access("read", d->file->path);
+	if (d->kind == FD_FILE && d->file->is_stale)
+		return fail_with(ESTALE);
 	if (descriptor_ready_at(fd) > world.now)
 		return fail_with(EAGAIN);
 	if (d->kind == FD_DATAGRAM)
@@ -208,6 +214,8 @@ REPLACE(ssize_t, write, int fd, const void *bytes, size_t len)
 		return (ssize_t)len;
 	}
 	d = find_own(fd);
+	if (d->kind == FD_FILE && nas_has(d->file->path))
+		return nas_write(d->file, bytes, len);
 	if (d->kind == FD_DATAGRAM || d->kind == FD_STREAM)
 		process_step();
 	if (d->kind == FD_DATAGRAM)

@@ -17,7 +17,11 @@
 
 static struct file **find_link(const char *path)
 {
-	struct file **at = &world.machine[self->machine].files;
+	struct file **at = nas_has(path) ? nas_list(path) : &world.machine[self->machine].files;
+	const size_t len = strlen(path);
+
+	if (nas_has(path) && strchr("/.", path[len - 1]))
+		return at; /* any directory */
 
 	while (*at && strcmp((*at)->path, path))
 		at = &(*at)->next;
@@ -56,17 +60,37 @@ static const char *resolve(int dir, const char *path)
 	return format("%s/%s", descriptor_find(dir)->file->path, path);
 }
 
+static struct file *look_up(const char *verb, const char *path)
+{
+	if (nas_has(path))
+		nas_access(verb, path);
+	return file_find(path);
+}
+
+static int make_directory(const char *path)
+{
+	if (nas_has(path) && look_up("create", path))
+		return fail_with(EEXIST);
+	if (nas_has(path) && nas_check_change(path))
+		return -1;
+	return !file_create(path, S_IFDIR);
+}
+
 REPLACE(int, open64, const char *path, int flags, ...)
 {
-	struct file *f = strcmp(path, "/dev/null") ? file_find(path) : file_create(path, S_IFCHR);
+	struct file *f = strcmp(path, "/dev/null")
+				 ? look_up(flags & O_CREAT ? "create" : "open", path)
+				 : file_create(path, S_IFCHR);
 	struct descriptor *d;
 
+	if (nas_has(path) && !f && (flags & O_CREAT ? nas_check_change(path) : fail_with(ENOENT)))
+		return -1;
 	if (f ? flags & O_EXCL : !(flags & (O_CREAT | O_DIRECTORY)))
 		return fail_with(f ? EEXIST : ENOENT);
 	d = descriptor_new(self, FD_FILE);
 	d->file = f ?: file_create(path, flags & O_DIRECTORY ? S_IFDIR : S_IFREG);
 	if (flags & O_CREAT)
-		d->file->changed_ns = world.now;
+		d->file->changed_ns = nas_has(path) ? nas_now() : world.now;
 	if (flags & O_TRUNC)
 		d->file->content.len = 0;
 	return d->fd;
@@ -74,10 +98,13 @@ REPLACE(int, open64, const char *path, int flags, ...)
 
 REPLACE(int, unlink, const char *path)
 {
-	struct file **at = find_link(path);
+	struct file **at;
 
-	if (!*at)
+	if (!look_up("remove", path))
 		return fail_with(ENOENT);
+	if (nas_has(path) && nas_check_change(path))
+		return -1;
+	at = find_link(path);
 	*at = (*at)->next;
 	return 0;
 }
@@ -86,6 +113,8 @@ REPLACE(int, renameat, int from_dir, const char *from, int to_dir, const char *t
 {
 	struct file *f = file_find(resolve(from_dir, from));
 
+	if (nas_has(from))
+		return nas_rename(from, to);
 	if (!f)
 		return fail_with(ENOENT);
 	__wrap_unlink(resolve(to_dir, to));
@@ -164,8 +193,12 @@ REPLACE(int, scandir64, const char *dir, struct dirent64 ***out,
 {
 	struct dirent64 **list = malloc(LISTING_MAX * sizeof(struct dirent64 *)), entry = {0};
 	size_t len = strlen(dir) - (strrchr(dir, '/')[1] == 0), n = 0;
+	const struct file *own = look_up("list", dir);
 
-	FOR_FILES (f) {
+	if (nas_has(dir) && (!own || own->type != S_IFDIR))
+		return fail_with(own ? ENOTDIR : ENOENT);
+	for (struct file *f = nas_has(dir) ? *nas_list(dir) : world.machine[self->machine].files; f;
+	     f = f->next) {
 		if (strncmp(f->path, dir, len) || strrchr(f->path, '/') != f->path + len)
 			continue;
 		XBD_ASSERT(n < LISTING_MAX);
@@ -226,11 +259,11 @@ STUB(int, unlinkat, unlink(resolve(dir, path)), int dir, const char *path, int f
 STUB(int, remove, unlink(path), const char *path)
 STUB(int, mkdirat, !file_create(resolve(dir, path), S_IFDIR), int dir, const char *path,
      mode_t mode)
-STUB(int, mkdir, !file_create(path, S_IFDIR), const char *path, mode_t mode)
+STUB(int, mkdir, make_directory(path), const char *path, mode_t mode)
 STUB(int, rmdir, fail_with(ENOTEMPTY), const char *path)
 STUB(int, ftruncate64, 0, int fd, off64_t len)
-STUB(int, access, file_find(path) ? 0 : fail_with(ENOENT), const char *path, int mode)
-STUB(int, stat64, describe(file_find(path), st), const char *path, struct stat64 *st)
+STUB(int, access, look_up("open", path) ? 0 : fail_with(ENOENT), const char *path, int mode)
+STUB(int, stat64, describe(look_up("open", path), st), const char *path, struct stat64 *st)
 STUB(int, fstat64, describe(descriptor_find(fd) ? descriptor_find(fd)->file : NULL, st), int fd,
      struct stat64 *st)
 STUB(int, lstat64, describe(file_find(path), st), const char *path, struct stat64 *st)

@@ -225,12 +225,36 @@ struct file {
 	struct buffer content;
 	struct descriptor *holder; /* listens on it, or has locked it */
 	uint64_t changed_ns;
+	bool is_stale; /* it was deleted on a file server */
 };
 
 struct file *file_find(const char *path);
 struct file *file_create(const char *path, mode_t type);
 void files_remove_stale_sockets(unsigned machine);
 FILE *file_stream(int fd, const char *mode);
+
+/* nas.c */
+extern struct nas {
+	struct file *files, *mount_point;
+	uint64_t hung_until;
+	unsigned read_only; /* machines (bits) */
+	bool is_absent, is_full;
+	bool garbles; /* the next large file that is written */
+} nas;
+
+bool nas_has(const char *path);
+struct file **nas_list(const char *path);
+uint64_t nas_ready_at(const char *path);
+/* A step, which lasts while the server hangs. */
+void nas_access(const char *verb, const char *path);
+/* These return as system calls do. */
+int nas_check_change(const char *path);
+ssize_t nas_write(struct file *f, const void *bytes, size_t len);
+int nas_rename(const char *from, const char *to);
+/* Both with all that is below. */
+void nas_remove(const char *path);
+void nas_copy(const char *from, const char *to);
+uint64_t nas_now(void);
 
 /* passing.c */
 void packed_drop_all(struct packed *first);

@@ -25,7 +25,7 @@ trap 'server_end $?' EXIT
 
 # server_prepare KERNEL: afterwards the test can add files to $root. /dev/vdb is the store's disk, and /dev/vdc is free.
 server_prepare() {
-	machines_prepare server
+	machines_prepare "${server_system:-server}"
 	net_add_switch
 	vm_prepare "$1" sch_ingress cls_bpf ublk_drv nbd loop dm-mod raid1 nvmet-tcp nvme-tcp overlay
 	echo 'KERNEL=="vdb", SYMLINK+="nvme0n1p4"' >"$root/etc/udev/rules.d/disk.rules"

@@ -20,6 +20,7 @@ BUILD = f"{TREE}/build"
 RESULTS = f"{BUILD}-results/full.jsonl"  # beside the build directory, which may be removed
 TIMEOUT_FACTOR = 5  # the timeouts in meson.build suit an idle machine
 DEFAULT_TIMEOUT = 30  # of a test in Meson
+PATTERN = 165  # for MALLOC_PERTURB_
 FIRST = 1000  # priority of the jobs that others wait for
 # Tests on loopback cannot collide on a port if each has a network namespace.
 OWN_LOOPBACK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
@@ -205,7 +206,7 @@ class Plan:
         # A pattern in new memory exposes reads before writes, but can double the CPU time. Long tests get it only
         # with --full, and system tests run the daemons as shipped.
         fills = "system" not in suites and (self.args.mode == "full" or test["timeout"] <= DEFAULT_TIMEOUT)
-        pattern = random.randint(1, 255) if fills else 0
+        pattern = 0 if not fills else random.randint(1, 255) if self.args.mode == "full" else PATTERN
         job = Job(name, test["cmd"], lambda j: self.record(j, self.report.test(j, "optional" in suites)),
                   priority=test["priority"], timeout=test["timeout"] * TIMEOUT_FACTOR,
                   env={"MALLOC_PERTURB_": str(pattern), **test["env"]},

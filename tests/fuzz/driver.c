@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Usage: FUZZER [--seconds N] [--seed N] CORPUS...
+ * Usage: FUZZER [--runs N] [--seed N] CORPUS...
  *
  * Runs a libFuzzer target without libFuzzer: every file of the corpus (files or directories), then
- * random mutations of them until the time is over. No coverage feedback; for builds by any
+ * N random mutations of them. The seed is 1, or with XBD_TEST_FULL=1 a fresh one.
+ * No coverage feedback; for builds by any
  * compiler. A failure aborts; the input is in the file crash-input then.
  */
 #include <dirent.h>
@@ -19,6 +20,8 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "../by_length.h"
 
 #define INPUT_MAX  65536u
 #define CORPUS_MAX 1024u
@@ -74,26 +77,25 @@ static void load(const char *path)
 static void load_all(const char *path)
 {
 	struct stat st;
-	struct dirent *e;
+	struct dirent **e;
 	char name[4096];
-	DIR *d;
+	int n;
 
 	if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode)) {
 		load(path);
 		return;
 	}
-	d = opendir(path);
-	if (!d) {
+	n = scandir(path, &e, NULL, alphasort); /* the mutations depend on the order */
+	if (n < 0) {
 		fprintf(stderr, "%s: %s\n", path, strerror(errno));
 		exit(2);
 	}
-	while ((e = readdir(d))) {
-		if (e->d_name[0] == '.')
-			continue;
-		snprintf(name, sizeof(name), "%s/%s", path, e->d_name);
-		load(name);
+	for (int i = 0; i < n; free(e[i++])) {
+		snprintf(name, sizeof(name), "%s/%s", path, e[i]->d_name);
+		if (e[i]->d_name[0] != '.')
+			load(name);
 	}
-	closedir(d);
+	free(e);
 }
 
 static void run(const uint8_t *data, size_t size)
@@ -178,25 +180,16 @@ static void mutate(void)
 	}
 }
 
-static double now(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
-}
-
 int main(int argc, char **argv)
 {
 	static const struct option options[] = {
-		{"seconds", 1, NULL, 't'}, {"seed", 1, NULL, 's'}, {NULL, 0, NULL, 0}};
-	double seconds = 2, end;
-	uint64_t seed = (uint64_t)time(NULL), runs = 0;
+		{"runs", 1, NULL, 't'}, {"seed", 1, NULL, 's'}, {NULL, 0, NULL, 0}};
+	uint64_t seed = by_length(1, (unsigned)time(NULL)), runs = 1000;
 	int opt;
 
 	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1) {
 		if (opt == 't')
-			seconds = atof(optarg);
+			runs = strtoull(optarg, NULL, 0);
 		else if (opt == 's')
 			seed = strtoull(optarg, NULL, 0);
 		else
@@ -218,7 +211,7 @@ int main(int argc, char **argv)
 		memcpy(current, corpus[i].data, current_size);
 		run(current, current_size);
 	}
-	for (end = now() + seconds; now() < end; runs++) {
+	for (uint64_t i = 0; i < runs; i++) {
 		mutate();
 		run(current, current_size);
 	}

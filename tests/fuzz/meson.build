@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Each target twice: with a driver that mutates the corpus for a second or two, for any compiler, and
+# Each target twice: with a driver that mutates the corpus so many times, for any compiler, and
 # with libFuzzer when -Dfuzz=true. There the fuzzed sources are built with coverage, and replace their
 # objects in the libraries.
 # name: [sources of the target, what is fuzzed, dependencies]
@@ -76,12 +76,17 @@ if has_csi
     fuzz_targets += {'csi': [files('fuzz_csi.c'), [csi_parser_src, csi_messages[0]], [csi_parser]]}
 endif
 
+# One or two seconds of CPU time each; a quarter as many under the sanitizers.
+fuzz_runs = {'book': 4000, 'control': 2000, 'csi': 80000, 'join': 800000, 'manifest': 25000, 'metadata': 4000,
+    'mirror': 250000, 'nbd': 180000, 'network': 18000, 'nvme': 180000, 'packet': 2000000, 'portal': 120000,
+    'reports': 4500, 'settings': 12000, 'store': 400, 'stream': 30000, 'vhost': 24000}
+
 foreach name, target : fuzz_targets
     corpus = meson.current_source_dir() / 'corpus' / name
     test('fuzz-' + name,
         executable('fuzz_' + name, target[0], 'driver.c', include_directories: fuzz_inc,
             dependencies: target[2]),
-        args: ['--seconds', '2', corpus], suite: 'unit', timeout: 60)
+        args: ['--runs', (fuzz_runs[name] / (sanitized ? 4 : 1)).to_string(), corpus], suite: 'unit', timeout: 60)
     if get_option('fuzz')
         # What libFuzzer finds goes to the build directory, not into the tree.
         found = meson.current_build_dir() / 'found-' + name

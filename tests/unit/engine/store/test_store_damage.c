@@ -8,10 +8,10 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include <cmocka.h>
 
+#include "tests/by_length.h"
 #include "engine/store/table/pages.h"
 #include "trial.h"
 
@@ -405,10 +405,8 @@ static bool has_all_outcomes(void)
 
 static void damage_is_never_taken_for_contents(void **state)
 {
-	time_t start = time(NULL);
-
-	for (uint64_t seed = 1;
-	     seed <= 800 && (difftime(time(NULL), start) < 15 || !has_all_outcomes()); seed++) {
+	for (uint64_t seed = 1; seed <= 800 && (seed <= by_length(130, 400) || !has_all_outcomes());
+	     seed++) {
 		struct trial *r = trial_new(seed);
 		uint64_t at, twin;
 

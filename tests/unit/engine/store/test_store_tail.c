@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include <cmocka.h>
 
@@ -245,12 +244,10 @@ static uint64_t damage_place(struct trial *r)
 /* Anything acknowledged, then one byte changes at the end of the journal or in data. */
 static void one_damaged_byte_never_costs_a_version(void **state)
 {
-	time_t start = time(NULL);
 	unsigned n = 0, bad = 0;
 
 	(void)state;
-	for (uint64_t seed = 1; seed <= 2000 && difftime(time(NULL), start) < by_length(4, 15);
-	     seed++, n++) {
+	for (uint64_t seed = 1; seed <= by_length(600, 2000); seed++, n++) {
 		struct trial *r = trial_new(seed);
 		uint64_t at;
 

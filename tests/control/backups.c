@@ -395,7 +395,7 @@ static void create_volumes(void)
 
 void backups_run_seed(void)
 {
-	const char *status;
+	char *status, *note;
 
 	create_volumes();
 	for (unsigned steps = 8 + random_below(14); steps--;)
@@ -408,6 +408,8 @@ void backups_run_seed(void)
 	run_surely("stays-unhealthy", "backup run --due");
 	check_backups("verify", true);
 	status = json_dumps(json_object_get(command_json(run("status")), "warnings"), 0);
+	while (m.has_lost_files && (note = strstr(status, "BACKUP_HISTORY_DAMAGED")))
+		*note = '-';
 	if (!m.nknown || m.known[m.nknown - 1].time + DAY_S < now_s() || strstr(status, "BACKUP_"))
 		violation("stays-unhealthy", "%s", status);
 	if (script_find_path(FOLDER "/*.unfinished", 0))

@@ -16,24 +16,23 @@ struct backup_stock backup_take_stock(const struct series *s, uint64_t newest)
 	return stock;
 }
 
-int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock)
+int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock,
+			uint64_t newest)
 {
-	json_auto_t *claims = NULL;
 	struct meta_intent state;
 	struct backup_stock *known = &state.runs.stock;
 	int err = cluster_open(cl, false) ?: cluster_get_intent(cl, INTENT_RUNS, &b->id, &state);
 
 	if (err)
 		return err;
+	if (GUARD(STOCK_IS_CURRENT, stock.access == FOLDER_PRESENT && newest < state.runs.newest))
+		return 0;
 	stock.is_broken |= known->is_broken;
 	if (stock.access != FOLDER_PRESENT)
 		stock.damaged = known->damaged;
 	if (stock.is_broken == known->is_broken && stock.damaged == known->damaged &&
 	    stock.access == known->access)
 		return 0;
-	err = claims_load(cl, &claims);
-	if (err || backup_find_runner(b, claims, NULL))
-		return err;
 	*known = stock;
 	return intent_store(cl, &state);
 }
@@ -50,6 +49,7 @@ void backup_report_damage(const struct folder *f)
 	(void)backups_load(f->cl, &schedules);
 	FOR_EACH (b, schedules)
 		if (!strcmp(b->folder, f->path) && !folder_check_owner(f, &b->owner))
-			(void)backup_record_stock(f->cl, b, stock);
+			(void)backup_record_stock(f->cl, b, stock,
+						  f->series.at[f->series.n - 1].time);
 	cluster_restore_failure(f->cl, &cause);
 }

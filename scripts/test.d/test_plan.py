@@ -11,10 +11,9 @@ import sys
 import traceback
 from typing import Any, NamedTuple
 
-from test_budget import BudgetScheduler, describe_backlog
 from test_report import SKIPPED, Report, print_row
-from test_results import Outcome, Results, Standing, State, identify_sources
-from test_schedule import CPUS, TREE, Job, Lane, Role, Scheduler
+from test_results import Outcome, Results, identify_sources
+from test_schedule import CPUS, TREE, Job, Lane, Scheduler
 
 BUILD = f"{TREE}/build"
 RESULTS = f"{BUILD}-results/full.jsonl"  # beside the build directory, which may be removed
@@ -34,15 +33,6 @@ PREREQUISITES = {
     "server": {"Debian server": ["tests/vm/get", "server"]},
     "releases": {"released versions": ["scripts/build-release"]},
 }
-
-# For the time that --minutes leaves: the command, which ends with its option for the first seed, and seeds per CPU.
-FRESH_SEEDS = {
-    "fresh seeds, simulator": (["tests/sim/sim", "--seed-start"], 750),
-    "fresh seeds, simulator, shared windows": (["tests/sim/sim", "--scenario", "lane", "--seed-start"], 100),
-    "fresh seeds, control plane simulator": (["tests/control/sim", "--first"], 50),
-    "fresh seeds, control plane simulator, mirror": (["tests/control/sim", "--with", "mirror", "--first"], 50),
-}
-BATCH_SECONDS = 20  # of such seeds, on an idle machine
 
 
 class Variant(NamedTuple):
@@ -96,15 +86,12 @@ class Plan:
         self.args = args
         self.report = report
         self.results = results
-        self.standings = results.standings() if results and args.minutes else {}
         self.selected: dict[str, Test] = {}
         logs = f"{BUILD}/test-logs"
         os.makedirs(logs, exist_ok=True)
         # On a busy machine, a few selected tests would wait long for idle time.
         yields = not (args.only or args.list)
         self.scheduler = Scheduler(args.slots, logs, yields)
-        if args.minutes and not args.list:
-            self.scheduler = BudgetScheduler(args.slots, logs, yields, args.minutes * 60, args.elapsed, self.cut_off)
         self.prerequisites: dict[str, Job] = {}
         self.can_unshare = subprocess.run([*OWN_LOOPBACK, "true"], capture_output=True, check=False).returncode == 0
 
@@ -154,7 +141,7 @@ class Plan:
             if self.args.list:
                 self.configure_next(variant)
             else:
-                self.build(variant, [t for t in tests if self.standing(variant.label + t["name"]).state != State.DONE])
+                self.build(variant, tests)
 
         self.build_job(f"setup of the {variant.name}", variant, [*variant.options, *options, "build.ninja"], configured)
 
@@ -173,8 +160,6 @@ class Plan:
             self.configure_next(variant)
             for test in tests:
                 self.add_test(variant, test, [])
-            for name in filter(self.matches, FRESH_SEEDS if self.args.minutes else []):
-                self.add_fresh_seeds(name)
 
         def built(job: Job) -> None:
             if not self.report.step(job):
@@ -187,7 +172,6 @@ class Plan:
             files = [os.path.relpath(target["filename"][0], variant.directory)
                      for target in introspect(variant, "targets") if target["id"] in needed]
             build = self.build_job(variant.name, variant, ["--no-werror", *files], built)
-            build.role = Role.PREREQUISITE
             for test in tests:
                 self.add_test(variant, test, [build])
 
@@ -197,8 +181,7 @@ class Plan:
                 self.report.step(job)
 
         if name not in self.prerequisites:
-            self.prerequisites[name] = self.scheduler.add(Job(name, command, made, priority=FIRST + 1,
-                                                              role=Role.PREREQUISITE))
+            self.prerequisites[name] = self.scheduler.add(Job(name, command, made, priority=FIRST + 1))
         return self.prerequisites[name]
 
     def add_test(self, variant: Variant, test: Test, after: list[Job]) -> None:
@@ -210,8 +193,7 @@ class Plan:
         job = Job(name, test["cmd"], lambda j: self.record(j, self.report.test(j, "optional" in suites)),
                   priority=test["priority"], timeout=test["timeout"] * TIMEOUT_FACTOR,
                   env={"MALLOC_PERTURB_": str(pattern), **test["env"]},
-                  cwd=test["workdir"] or variant.directory,
-                  role=Role.TEST, rank=self.rank(name), expected=self.standing(name).seconds)
+                  cwd=test["workdir"] or variant.directory)
         if "unit" in suites and self.can_unshare:
             job.command = OWN_LOOPBACK + job.command
         job.after = after + [self.prerequisite(*item) for suite in sorted(suites)
@@ -228,56 +210,9 @@ class Plan:
                 job.priority += FIRST // 2  # the quick tests report first
         self.scheduler.add(job)
 
-    def add_fresh_seeds(self, name: str) -> None:
-        """One batch after the other, until one fails. They are short, because one that is cut off has no result."""
-        def done(job: Job) -> None:
-            outcome = self.report.test(job, False)
-            self.record(job, outcome)
-            if outcome is Outcome.PASSED:
-                self.add_fresh_seeds(name)
-
-        (program, *options), seeds = FRESH_SEEDS[name]
-        jobs = min(CPUS, 64)  # the most that the simulators take
-        command = [f"{BUILD}/{program}", "--jobs", str(jobs), "--seeds", str(seeds * jobs), *options,
-                   str(random.randrange(1 << 32, 1 << 48))]
-        self.scheduler.add(Job(name, command, done, Lane.ALONE, timeout=900, role=Role.SEEDS, expected=BATCH_SECONDS))
-
-    def standing(self, name: str) -> Standing:
-        return self.standings.get(name, Standing())
-
-    def rank(self, name: str) -> tuple[float, ...]:
-        """Among equals: first what no other run holds, then the short. Tests that run alone stay together."""
-        test = self.selected[name]
-        return *self.standing(name).rank(), tier_of(test) != "full", not test["is_parallel"], test["timeout"]
-
     def record(self, job: Job, outcome: Outcome) -> None:
         if self.results:
-            details = {"command": " ".join(job.command)} if job.role is Role.SEEDS else {}
-            self.results.add(job.name, outcome, job.seconds, **details)
-
-    def cut_off(self, job: Job) -> None:
-        print_row("cut", job, "the time is up")
-        if job.role is Role.TEST:
-            self.record(job, Outcome.CUT_OFF)
-
-    def queue(self) -> list[str]:
-        """The selected tests; with --minutes, only those that are waiting, in their order."""
-        if not self.args.minutes:
-            return list(self.selected)
-        return sorted((name for name in self.selected if self.standing(name).state != State.DONE), key=self.rank)
-
-    def print_backlog(self) -> bool:
-        """Returns whether all selected tests have passed or skipped at this commit."""
-        if not (self.results and isinstance(self.scheduler, BudgetScheduler)):
-            return False
-        print(f"\nThe results of {self.results.commit} are in {self.results.path}")
-        if not self.scheduler.usable:
-            print("The run ended before its first test. The next run continues the build.")
-            return False
-        self.standings = self.results.standings()
-        tests = {name: self.standing(name) for name in sorted(self.selected, key=self.rank)}
-        print(*describe_backlog(tests, self.args.minutes * 60, self.scheduler.usable), sep="\n")
-        return bool(tests) and not self.queue()
+            self.results.add(job.name, outcome, job.seconds)
 
 
 def main() -> int:
@@ -285,7 +220,6 @@ def main() -> int:
     parser.add_argument("--mode", choices=["default", "quick", "full", "vm"], default="default")
     parser.add_argument("--slots", type=int, default=2 * CPUS)
     parser.add_argument("--elapsed", type=float, default=0)
-    parser.add_argument("--minutes", type=int, default=0)
     parser.add_argument("--only", action="append")
     parser.add_argument("--part", type=int, nargs=2, default=[1, 1])
     parser.add_argument("--list", action="store_true")
@@ -309,15 +243,13 @@ def main() -> int:
             return report.close()
     plan = Plan(args, report, results)
     scheduler = plan.scheduler
-    is_complete = False
     for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, lambda *_: setattr(scheduler, "interrupted", True))
     try:
         plan.begin()
         scheduler.run()
-        for name in plan.queue() if args.list else []:
+        for name in plan.selected if args.list else []:
             print(name, flush=True)
-        is_complete = plan.print_backlog()
     except BrokenPipeError:  # the reader of the output has gone
         os._exit(1)
     except Exception:  # pylint: disable=broad-except
@@ -325,7 +257,7 @@ def main() -> int:
         report.failed.append("the test runner crashed")
     if scheduler.interrupted:
         report.failed.append("interrupted")
-    return 0 if args.list and not report.failed else report.close(is_complete)
+    return 0 if args.list and not report.failed else report.close()
 
 
 if __name__ == "__main__":

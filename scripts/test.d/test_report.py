@@ -67,9 +67,9 @@ class Report:
         print_row("ok", job, details=[line for line in lines if line.startswith("seeds ")])
         return Outcome.PASSED
 
-    def close(self, all_ran_earlier: bool = False) -> int:
+    def close(self) -> int:
         """Prints the summary and returns the exit status."""
-        if not (self.passed or self.skipped or self.failed or all_ran_earlier):
+        if not (self.passed or self.skipped or self.failed):
             self.failed.append("no test ran")
         minutes, seconds = divmod(round(time.monotonic() - self.started), 60)
         print("", *(f"FAIL {what}" for what in self.failed), sep="\n")

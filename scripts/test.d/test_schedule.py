@@ -25,14 +25,6 @@ class Lane(enum.Enum):
     ALONE = enum.auto()  # asserts a latency; runs when nothing else does
 
 
-class Role(enum.Enum):
-    """Matters only to a run with a time budget."""
-    SETUP = enum.auto()  # finds or builds what all tests need
-    PREREQUISITE = enum.auto()  # runs when it is the turn of a test that needs it
-    TEST = enum.auto()
-    SEEDS = enum.auto()  # uses the time that the tests leave
-
-
 @dataclass(eq=False)
 class Job:
     name: str
@@ -45,10 +37,6 @@ class Job:
     after: list["Job"] = field(default_factory=list)
     env: dict[str, str] = field(default_factory=dict)
     cwd: str = TREE
-    # For a run with a time budget.
-    role: Role = Role.SETUP
-    rank: tuple[float, ...] = ()
-    expected: float = 0  # seconds; 0 if unknown
     # Set by the scheduler.
     lab_prefix: str = ""
     started: float = 0
@@ -70,7 +58,6 @@ class Scheduler:
         self.open_logs: dict[Job, BinaryIO] = {}
         self.count = 0
         self.interrupted = False
-        self.cleanup_seconds: float = CLEANUP_SECONDS
 
     def add(self, job: Job) -> Job:
         self.waiting.append(job)
@@ -95,15 +82,13 @@ class Scheduler:
         for job in self._reap():
             job.done(job)
 
-    def _stop_running(self) -> list[Job]:
-        stopped = list(self.running)
-        for job in stopped:
+    def _stop_running(self) -> None:
+        for job in self.running:
             job.deadline = 0
         while self.running:
             self._enforce_deadlines()
             time.sleep(0.1)
             self._reap()
-        return stopped
 
     def _in_lane(self, lane: Lane) -> list[Job]:
         return [job for job in self.running if job.lane is lane]
@@ -148,7 +133,7 @@ class Scheduler:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL if job.timed_out else signal.SIGTERM)
                 job.timed_out = True
-                job.deadline = now + self.cleanup_seconds
+                job.deadline = now + CLEANUP_SECONDS
 
     def _reap(self) -> list[Job]:
         ended = []

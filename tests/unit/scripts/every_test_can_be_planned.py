@@ -12,7 +12,7 @@ from test_report import Report
 
 test_plan.BUILD = sys.argv[1]
 variant = test_plan.MAIN._replace(directory=sys.argv[1])
-args = argparse.Namespace(mode="full", minutes=0, slots=4, only=None, list=False)
+args = argparse.Namespace(mode="full", slots=4, only=None, list=False)
 plan = test_plan.Plan(args, Report(0), None)
 for test in test_plan.introspect(variant, "tests"):
     name = test["name"]

@@ -10,7 +10,7 @@ test('scripts-lint_finds_false_documents', find_program('lint_finds_false_docume
 test('scripts-lint_finds_misplaced_code', find_program('lint_finds_misplaced_code.py'), suite: ['unit', 'scripts'])
 test('scripts-releases_skip_without_history', find_program('releases_skip_without_history.sh'),
     suite: ['unit', 'scripts'])
-test('scripts-timed_runs_starve_no_test', find_program('timed_runs_starve_no_test.py'), suite: ['unit', 'scripts'])
+test('scripts-results_name_their_commit', find_program('results_name_their_commit.py'), suite: ['unit', 'scripts'])
 test('scripts-every_test_can_be_planned', find_program('every_test_can_be_planned.py'),
     args: [meson.project_build_root()], suite: ['unit', 'scripts'])
 test('scripts-deps_find_a_bpftool_that_runs', find_program('deps_find_a_bpftool_that_runs.sh'),

@@ -11,7 +11,8 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "c88e36e55e8127601c5310efdf7d44cf403b38a0"  # all of it has passed clang-tidy and shellcheck
+TIDY_BASELINE = "96a80075c60b5871079c00dfc77a4014fab7637e"  # all of it has passed clang-tidy and shellcheck
+BASELINE_AGE_MAX = 100  # commits
 
 
 class Finding(NamedTuple):
@@ -96,6 +97,14 @@ def changed_files(texts: dict[str, str]) -> set[str]:
                for f in git(*diff, "--diff-filter=DM", "--", "*.[ch]").splitlines()}
     return {f for f in (git(*diff) + git("ls-files", "-o", "--exclude-standard")).splitlines()
             if f not in texts or fingerprint(f, texts[f]) not in checked}
+
+
+def count_commits_since_baseline() -> int:
+    """0 without the history."""
+    try:
+        return int(git("rev-list", "--count", f"{TIDY_BASELINE}..HEAD"))
+    except (OSError, subprocess.CalledProcessError):
+        return 0
 
 
 def files_to_check(files: list[str]) -> list[str]:

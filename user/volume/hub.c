@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/guard.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/minmax.h"
@@ -229,7 +230,8 @@ const char *hub_claim_shards(struct volume *vol, const struct co_shard_config *s
 
 	for (uint32_t i = 0; i < n; i++)
 		if (shards[i].id >= XBD_SHARDS_MAX ||
-		    (by_shard[shards[i].id] && by_shard[shards[i].id] != vol))
+		    GUARD(SHARD_HAS_ONE_VOLUME,
+			  by_shard[shards[i].id] && by_shard[shards[i].id] != vol))
 			return "another volume of this process has a shard with the same number";
 	for (uint32_t i = 0; i < n; i++)
 		by_shard[shards[i].id] = vol;

@@ -70,6 +70,9 @@ foreach t : [
         'needs': 'PUBLIC_ONLY_WITHOUT_FILE'},
     {'test': 'sys/net/test_path_switch', 'files': ['sys/net/path_switch'], 'with': net,
         'needs': 'PATH_OF_NODE PATH_STORE'},
+    {'test': 'volume/test_hub', 'files': ['volume/hub'], 'with': open_volume, 'needs': 'SHARD_HAS_ONE_VOLUME'},
+    {'test': 'engine/placement/test_spread', 'files': ['engine/placement/moves'], 'with': placement,
+        'needs': 'CLASS_KEEPS_DISTANCE'},
 ]
     guarded_files = []
     foreach file : t['files']

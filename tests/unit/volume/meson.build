@@ -12,3 +12,4 @@ test('volume-handover',
         meson.project_source_root() / 'user/volume/handover.c', link_with: block_memory,
         dependencies: [block, io, dep_cmocka]),
     suite: 'unit')
+test('volume-hub', executable('test_volume_hub', 'test_hub.c', dependencies: [open_volume, dep_cmocka]), suite: 'unit')

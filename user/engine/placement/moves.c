@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "engine/core/rules.h"
 #include "engine/placement/target.h"
@@ -301,7 +302,8 @@ static void move_to_class(struct plan *p, const struct place_shard *s)
 	FOR_COPIES (s, k) {
 		if (place_is_of_class(&p->stores[s->store[k]], s))
 			continue;
-		if (move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_CLASS))
+		if (move_copy(p, s, k, GUARD(CLASS_KEEPS_DISTANCE, keep_distance(p, s, false)),
+			      PLACE_REASON_CLASS))
 			return;
 		misplaced++;
 	}

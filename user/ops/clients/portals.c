@@ -2,6 +2,7 @@
 /* Waits for the portals, by their reports. */
 #include "control/query/portals.h"
 
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "control/query/hosts.h"
@@ -197,7 +198,7 @@ static const char *find_laggard(const struct edit *e, json_t *portals)
 
 	json_object_foreach(e->unconfirmed, host, value)
 	{
-		if (!json_object_get(portals, host))
+		if (GUARD(SILENT_HOST_LAGS, !json_object_get(portals, host)))
 			return host;
 	}
 	json_object_foreach(portals, host, value)

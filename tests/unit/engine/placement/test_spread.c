@@ -244,6 +244,24 @@ static void test_replicas_are_in_store_order_if_there_is_no_choice(void **state)
 	}
 }
 
+/* The only other store of the class is on the host of the first copy. */
+static void test_a_move_to_the_class_keeps_the_hosts_apart(void **state)
+{
+	struct place_shard shard = {&volume, 0, 0, SHARD, 2, {0, 2}, .class = 1};
+	struct place_task t = {small, &shard, 4, 1, PLACE_APART, 80};
+	struct place_move move[PLACE_MOVES_MAX(1)];
+
+	for (uint32_t i = 0; i < 4; i++)
+		small[i] = (struct place_store){
+			.weight = 1000, .used = SHARD, .host = i / 2, .class = i < 2 ? 1 : 2};
+	assert_int_equal(place_plan_moves(&t, move), 0);
+	assert_int_equal(t.homeless, 1);
+	small[3].class = 1;
+	assert_int_equal(place_plan_moves(&t, move), 1);
+	assert_int_equal(move[0].why, PLACE_REASON_CLASS);
+	assert_int_equal(move[0].to, 3);
+}
+
 static void test_copies_that_are_too_close_are_parted(void **state)
 {
 	struct place_shard shard = {&volume, 0, 0, SHARD, 3, {0, 1, 2}};
@@ -309,6 +327,7 @@ int main(void)
 		cmocka_unit_test(test_four_copies_in_two_zones_are_two_and_two),
 		cmocka_unit_test(test_a_machine_has_two_copies_only_if_there_is_no_other),
 		cmocka_unit_test(test_replicas_are_in_store_order_if_there_is_no_choice),
+		cmocka_unit_test(test_a_move_to_the_class_keeps_the_hosts_apart),
 		cmocka_unit_test(test_copies_that_are_too_close_are_parted),
 	};
 

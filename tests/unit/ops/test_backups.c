@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "engine/health/backups.h"
+#include "ops/backup/choice.h"
 #include "ops/backup/manifest.h"
 
 #define RUNS   60u
@@ -156,6 +157,75 @@ static void a_manifest_names_no_file_outside_its_directory(void **state)
 	json_decref(o);
 }
 
+#define FOLDERS_MAX 3u
+
+static void parse_folder(const char *text, struct series *s)
+{
+	for (s->n = 0; *text; text += *text == ' ') {
+		struct backup *b = &s->at[s->n++];
+
+		*b = (struct backup){.name = {*text}, .time = (uint64_t)*text};
+		for (text++; *text && *text != ' '; text += 2)
+			b->at[b->n++] = (struct backup_file){{text[0]}, {{(uint8_t)text[1]}}};
+	}
+}
+
+/*
+ * A folder is a list of full backups: a time, and the name and UUID of each volume, all of one
+ * character. wanted: the name and time of each volume that is taken, or "?" for an ambiguous one.
+ * The order of the folders must not matter.
+ */
+static void expect_choice(const char *const *folders, const char *only, const char *wanted)
+{
+	static struct backup backups[FOLDERS_MAX][4];
+	unsigned n = 0;
+
+	while (folders[n])
+		n++;
+	for (unsigned order = 0; order < 2 * n; order++) {
+		struct picks all = {0};
+		char found[32] = "", *end = found;
+
+		for (unsigned i = 0; i < n; i++) {
+			struct series s = {backups[i]};
+
+			parse_folder(folders[(order + (order < n ? i : n - i)) % n], &s);
+			assert_true(picks_add(&all, i, "", &s, &s.at[s.n - 1]));
+		}
+		picks_decide(&all, only);
+		for (const char *name = "abc"; *name; name++)
+			FOR_EACH (p, all)
+				if (*p->name == *name && p->verdict == PICK_TAKEN)
+					end += sprintf(end, "%c%s", *name, p->backup->name);
+				else if (*p->name == *name && p->verdict == PICK_AMBIGUOUS)
+					end += sprintf(end, "%c?", *name);
+		assert_string_equal(found, wanted);
+		free(all.at);
+	}
+}
+
+#define FOLDERS(...) ((const char *[]){__VA_ARGS__, NULL})
+
+static void a_restore_takes_the_newest_backup_in_any_order(void **state)
+{
+	expect_choice(FOLDERS("1aX", "3aX", "2aX"), NULL, "a3");
+	expect_choice(FOLDERS("1aX 2aX", "3aY 4aY"), NULL, "a4");
+	expect_choice(FOLDERS("1aX 3aX", "2aY 4aY"), NULL, "a?");
+	expect_choice(FOLDERS("1aX 3aX", "2aY 4aY", "5aZ"), NULL, "a5");
+	/* X was renamed, so it no longer competes for its former name. */
+	expect_choice(FOLDERS("3aX", "4bX", "1aY 2aY"), NULL, "a2b4");
+	expect_choice(FOLDERS("2aX", "4bX", "1aY 3aY"), NULL, "a3b4");
+}
+
+static void a_volume_that_has_left_its_group_is_restored_only_if_wanted(void **state)
+{
+	expect_choice(FOLDERS("1aXbYcZ 2aX"), NULL, "a2");
+	expect_choice(FOLDERS("1aXbYcZ 2aX"), "b", "a2b1");
+	expect_choice(FOLDERS("2aXbY 3aX", "1bY"), NULL, "a3b2");
+	expect_choice(FOLDERS("1aXbY 4aX", "2cZbY 3cZ"), NULL, "a4c3");
+	expect_choice(FOLDERS("2aXbY 4aX", "1bZ 3bZ"), NULL, "a4b3");
+}
+
 static struct backup_state make_nightly(void)
 {
 	return (struct backup_state){.volume = "v",
@@ -273,6 +343,8 @@ int main(void)
 		cmocka_unit_test(each_new_backup_can_be_restored_whatever_was_lost),
 		cmocka_unit_test(a_chain_must_have_the_volume_from_its_start),
 		cmocka_unit_test(a_volume_that_has_left_its_group_keeps_its_backups),
+		cmocka_unit_test(a_restore_takes_the_newest_backup_in_any_order),
+		cmocka_unit_test(a_volume_that_has_left_its_group_is_restored_only_if_wanted),
 		cmocka_unit_test(a_manifest_names_no_file_outside_its_directory),
 		cmocka_unit_test(a_nightly_backup_runs_at_its_local_time),
 		cmocka_unit_test(summer_time_neither_adds_nor_skips_a_backup),

@@ -64,9 +64,8 @@ int backup_run_due(struct backup_timer *t);
 
 /* newest: the time of the last backup that was reported as complete, or 0. */
 struct backup_stock backup_take_stock(const struct series *s, uint64_t newest);
-/* Unless a backup after `newest` was written meanwhile. A broken one stays so until the next. */
-int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock,
-			uint64_t newest);
+/* A broken backup stays so until the next one. */
+int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock);
 /* For any reader: tells the folder's schedule, if this cluster has one, of damage. Keeps cl->why.
  */
 void backup_report_damage(const struct folder *f);

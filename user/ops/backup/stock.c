@@ -16,8 +16,7 @@ struct backup_stock backup_take_stock(const struct series *s, uint64_t newest)
 	return stock;
 }
 
-int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock,
-			uint64_t newest)
+int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock)
 {
 	struct meta_intent state;
 	struct backup_stock *known = &state.runs.stock;
@@ -25,8 +24,6 @@ int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct 
 
 	if (err)
 		return err;
-	if (GUARD(STOCK_IS_CURRENT, stock.access == FOLDER_PRESENT && newest < state.runs.newest))
-		return 0;
 	stock.is_broken |= known->is_broken;
 	if (stock.access != FOLDER_PRESENT)
 		stock.damaged = known->damaged;
@@ -35,6 +32,16 @@ int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct 
 		return 0;
 	*known = stock;
 	return intent_store(cl, &state);
+}
+
+/* A run may have ended while the reader was at work. */
+static bool has_later_backup(const struct folder *f)
+{
+	AUTO(folder) now = {.cl = f->cl};
+
+	memcpy(now.path, f->path, sizeof(now.path));
+	return !folder_read(&now) && now.series.n &&
+	       strcmp(now.series.at[now.series.n - 1].name, f->series.at[f->series.n - 1].name) > 0;
 }
 
 /* A copy of the folder elsewhere says nothing about the schedule. */
@@ -48,8 +55,8 @@ void backup_report_damage(const struct folder *f)
 		return;
 	(void)backups_load(f->cl, &schedules);
 	FOR_EACH (b, schedules)
-		if (!strcmp(b->folder, f->path) && !folder_check_owner(f, &b->owner))
-			(void)backup_record_stock(f->cl, b, stock,
-						  f->series.at[f->series.n - 1].time);
+		if (!strcmp(b->folder, f->path) && !folder_check_owner(f, &b->owner) &&
+		    !GUARD(STOCK_IS_CURRENT, has_later_backup(f)))
+			(void)backup_record_stock(f->cl, b, stock);
 	cluster_restore_failure(f->cl, &cause);
 }

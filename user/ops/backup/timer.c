@@ -69,7 +69,7 @@ static bool check_folder(struct cluster *cl, struct job *j)
 	if (!folder_check_owner(&f, &j->schedule.owner) && !folder_read(&f))
 		stock = backup_take_stock(&f.series, j->newest);
 	j->check_ms = 0;
-	if (backup_record_stock(cl, &j->schedule, stock, j->newest))
+	if (backup_record_stock(cl, &j->schedule, stock))
 		cluster_note(cl, "%s", cl->why);
 	return stock.is_broken;
 }
@@ -252,7 +252,7 @@ static void end_hung_check(struct timer *t, struct target *target)
 			continue;
 		j->is_reported = true;
 		if (backup_record_stock(t->cl, &j->schedule,
-					(struct backup_stock){.access = FOLDER_HUNG}, j->newest))
+					(struct backup_stock){.access = FOLDER_HUNG}))
 			cluster_note(t->cl, "%s", t->cl->why);
 	}
 	cluster_close(t->cl);

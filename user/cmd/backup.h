@@ -6,7 +6,8 @@
 #include "cmd/cli.h"
 #include "ops/backup/backup.h"
 
-#define NO_FOLDERS "none of these is a folder of backups: is its file system mounted?"
+#define LACKS_NEWEST "%s lacks the newest backup that its schedule has written"
+#define NO_FOLDERS   "none of these is a folder of backups: is its file system mounted?"
 
 /* "xbd backup list FOLDER..." */
 int backup_list_folders(struct cli *c);

@@ -29,13 +29,17 @@ int backup_find_argument(struct cli *c, unsigned arg, struct folder *f)
 	const char *word = c->line.arg[arg];
 	const bool may_be_volume = !text_name(word, "", NULL, 0);
 	struct meta_backup schedule;
-	struct failure as_path;
 	int err = folder_find(f, word);
+	const struct failure as_path = cluster_save_failure(&c->cluster, err);
 
-	as_path = cluster_save_failure(&c->cluster, err);
 	if (err && may_be_volume && (f->is_foreign || !*f->path) &&
 	    !backup_find_schedule(&c->cluster, word, &schedule))
 		return folder_find(f, schedule.folder);
+	if (err == -ENOENT && may_be_volume && !*f->path)
+		return cluster_fail(&c->cluster, err,
+				    "%s is neither a folder nor a volume with a schedule: see "
+				    "\"xbd backup list\"",
+				    word);
 	if (!err || !f->is_foreign || c->line.nargs == 1)
 		return cluster_restore_failure(&c->cluster, &as_path);
 	cli_note("skipping %s, which is no folder of backups", word);
@@ -105,7 +109,10 @@ static int add_folder(struct listing *l, unsigned arg)
 	if (l->verifies)
 		err = verify_folder(&f);
 	forget_deleted(&f);
-	backup_report_damage(&f);
+	if (f.series.n && backup_report_stock(&f)) {
+		cli_note(LACKS_NEWEST, f.path);
+		l->broken++;
+	}
 	start = f.named ? series_find_start(&f.series, f.named) : NULL;
 	FOR_EACH (b, f.series)
 		if (!err && (!f.named || (b >= start && b <= f.named)))

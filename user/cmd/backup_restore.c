@@ -16,7 +16,8 @@ struct target {
 struct plan {
 	struct cli *c;
 	const char *only;
-	struct folder *folders; /* by argument */
+	struct folder *folders; /* by argument, as are the next two */
+	bool *is_unread, *lacks_newest;
 	struct picks picks;
 	struct target *targets; /* by pick */
 	struct restores restores;
@@ -28,6 +29,7 @@ static void plan_free(struct plan *p)
 	for (unsigned i = 0; p->folders && i < p->c->line.nargs; i++)
 		folder_free(&p->folders[i]);
 	free(p->folders);
+	free(p->is_unread);
 	free(p->picks.at);
 	free(p->targets);
 	free(p->restores.at);
@@ -40,24 +42,31 @@ static int read_folders(struct plan *p)
 	struct cli *c = p->c;
 
 	p->folders = calloc(c->line.nargs, sizeof(*p->folders));
-	for (unsigned i = 0; p->folders && i < c->line.nargs; i++) {
+	p->is_unread = calloc(c->line.nargs, 2 * sizeof(bool));
+	if (!p->folders || !p->is_unread)
+		return cli_result(c, cluster_fail_memory(&c->cluster));
+	p->lacks_newest = p->is_unread + c->line.nargs;
+	for (unsigned i = 0; i < c->line.nargs; i++) {
 		struct folder *f = &p->folders[i];
 		int res;
 
 		f->cl = &c->cluster;
+		f->only = p->only;
 		res = backup_find_argument(c, i, f);
 		if (res < 0)
 			p->status = cli_result(c, res);
+		p->is_unread[i] =
+			res < 0 && (res != -ENOENT || !*f->path); /* not if it is only empty */
 		if (res)
 			continue;
-		backup_report_damage(f);
+		p->lacks_newest[i] = backup_report_stock(f) && !f->named;
 		if (!picks_add(&p->picks, i, strrchr(f->path, '/') + 1, &f->series,
 			       f->named ?: &f->series.at[f->series.n - 1]))
 			return cli_result(c, cluster_fail_memory(&c->cluster));
 	}
 	p->targets = calloc(p->picks.n + 1, sizeof(*p->targets));
 	p->restores.at = calloc(p->picks.n + 1, sizeof(*p->restores.at));
-	if (!p->folders || !p->targets || !p->restores.at)
+	if (!p->targets || !p->restores.at)
 		return cli_result(c, cluster_fail_memory(&c->cluster));
 	return p->picks.n ? 0 : p->status ?: cli_error(c, -ENOENT, NO_FOLDERS);
 }
@@ -77,6 +86,19 @@ static bool is_wanted(const struct plan *p, const struct pick *pick)
 	return pick->verdict == PICK_TAKEN || pick->verdict == PICK_AMBIGUOUS;
 }
 
+/* NULL = no folder of that name has failed. */
+static const char *find_unread(const struct plan *p, const char *volume)
+{
+	for (unsigned i = 0; i < p->c->line.nargs; i++) {
+		const char *path = p->c->line.arg[i];
+
+		if (p->is_unread[i] && (!strcmp(basename(path), volume) ||
+					!strcmp(basename(p->folders[i].path), volume)))
+			return path;
+	}
+	return NULL;
+}
+
 /* An older backup is never chosen silently. Returns as backup_plan_restore. */
 static int plan_target(struct plan *p, const struct pick *pick, struct target *t)
 {
@@ -88,12 +110,24 @@ static int plan_target(struct plan *p, const struct pick *pick, struct target *t
 				    "%s and %s are of two volumes that had the name %s at the same "
 				    "time: name only one of their folders",
 				    PICK_PATH(p, pick), PICK_PATH(p, pick->rival), pick->name);
+	if (find_unread(p, pick->name))
+		return cluster_fail(
+			cl, -XBD_ESTALE,
+			"volume %s may have a newer backup in %s: correct that, or leave it out",
+			pick->name, find_unread(p, pick->name));
+	if (p->lacks_newest[pick->folder])
+		return cluster_fail(cl, -XBD_ESTALE,
+				    "volume %s: " LACKS_NEWEST
+				    ": name an earlier one of \"xbd backup list %s\"",
+				    pick->name, f->path, f->path);
 	if (folder_check_chain(f, pick->backup))
 		return cluster_fail(
 			cl, -XBD_ECORRUPT,
 			"volume %s: backup %s cannot be restored: %s; name another one of "
-			"\"xbd backup list %s\"",
-			pick->name, pick->backup->name, cl->why, f->path);
+			"\"xbd backup list %s\"%s",
+			pick->name, pick->backup->name, cl->why, f->path,
+			pick->backup->n > 1 && !p->only ? ", or try --only for the intact volumes"
+							: "");
 	t->restore.folder = f;
 	t->restore.backup = pick->backup;
 	t->restore.file = backup_find_file(pick->backup, &pick->uuid);
@@ -158,7 +192,8 @@ static void list_restores(struct plan *p, json_t *list)
 				  t->name, t->restore.backup->name);
 			add_result(list, &t->restore, true);
 		} else if (refused) {
-			cli_note("volume %s is not restored without %s, unless you add --only",
+			cli_note("volume %s is not restored without %s, which has data of the same "
+				 "instant, unless you add --only",
 				 t->name, refused->name);
 		} else {
 			p->restores.at[p->restores.n++] = t->restore;
@@ -172,34 +207,44 @@ static void explain_key(struct cluster *cl, const struct restore *r)
 	const struct backup *newest = &s->at[s->n - 1];
 	AUTO(meta_volume) v = {0};
 	struct volume_key key;
+	int err = cluster_get_volume(cl, r->request.name, &v) ?: encryption_unlock(cl, &v, &key);
 
-	if (!cluster_get_volume(cl, r->request.name, &v) && !encryption_unlock(cl, &v, &key)) {
-		volume_key_wipe(&key);
-		cli_note("volume %s is encrypted: each host that serves it needs its key", v.name);
-		return;
-	}
+	volume_key_wipe(&key);
 	while (!backup_find_file(newest, &r->file->uuid))
 		newest--;
-	cli_note("volume %s is encrypted: each host that serves it needs the key that %s had at "
-		 "backup %s; on this host, %s",
-		 r->request.name, r->file->volume, newest->name, cl->why);
+	if (err && !r->file->is_encrypted)
+		cli_note("%s", cl->why);
+	else if (err)
+		cli_note("volume %s is encrypted: each host that serves it needs the key that %s "
+			 "had at "
+			 "backup %s; on this host, %s",
+			 r->request.name, r->file->volume, newest->name, cl->why);
+	else if (r->file->is_encrypted)
+		cli_note("volume %s is encrypted: each host that serves it needs its key", v.name);
 }
 
-static int restore_volume(struct plan *p, struct restore *r, json_t *list)
+static void restore_group(struct plan *p, struct restores group, json_t *list)
 {
 	struct cli *c = p->c;
-	int err = backup_restore_volume(&c->cluster, &p->restores, r);
 
-	if (err)
-		return cli_error(c, err, "volume %s: %s", r->request.name, c->cluster.why);
-	(void)service_offers(&c->cluster,
-			     r->request.name); /* the next command may use its socket */
-	c->cluster.has_changed = true;
-	cli_print(c, "volume %s: restored from backup %s\n", r->request.name, r->backup->name);
-	if (r->file->is_encrypted)
+	p->status =
+		cli_result(c, backup_restore_group(&c->cluster, &p->restores, group)) ?: p->status;
+	FOR_EACH (r, group) {
+		if (!r->is_done) {
+			if (group.n > 1)
+				cli_note("volume %s is not restored, as its group has failed; see "
+					 "--only",
+					 r->request.name);
+			continue;
+		}
+		(void)service_offers(&c->cluster,
+				     r->request.name); /* the next command may use it */
+		c->cluster.has_changed = true;
+		cli_print(c, "volume %s: restored from backup %s\n", r->request.name,
+			  r->backup->name);
 		explain_key(&c->cluster, r);
-	add_result(list, r, false);
-	return 0;
+		add_result(list, r, false);
+	}
 }
 
 int cmd_backup_restore(struct cli *c)
@@ -213,10 +258,14 @@ int cmd_backup_restore(struct cli *c)
 	list_restores(&p, list);
 	process_catch_stop();
 	backup_hold_all(&c->cluster, &p.restores);
-	FOR_EACH (r, p.restores) {
+	for (size_t i = 0; i < p.restores.n;) {
+		struct restores group = {&p.restores.at[i]};
+
 		if (process_is_stopping())
 			return p.status ?: cli_error(c, -EINTR, "interrupted");
-		p.status = restore_volume(&p, r, list) ?: p.status;
+		for (; i < p.restores.n && p.restores.at[i].backup == group.at->backup; i++)
+			group.n++;
+		restore_group(&p, group, list);
 	}
 	return p.status ?: cli_pack(c, "{s:O}", "volumes", list);
 }

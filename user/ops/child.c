@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "base/minmax.h"
+#include "sys/io/clock.h"
 #include "sys/io/file.h"
 
 #define STOP_MS 15000
@@ -75,4 +76,13 @@ void child_stop(struct cluster *cl, struct child *c)
 		pause = (unsigned)clamp_u64(ms / 4, 1, 200);
 		cluster_sleep_ms(cl, pause);
 	}
+}
+
+void child_abandon(struct cluster *cl, struct child *c, int64_t until_ms)
+{
+	while (child_is_running(c) && clock_now_ms() < until_ms)
+		cluster_sleep_ms(cl, 50);
+	if (c->pid)
+		process_signal(c->pid, SIGKILL);
+	*c = (struct child){.result = c->pid ? -1 : c->result};
 }

@@ -22,5 +22,7 @@ int child_fork(struct cluster *cl, struct child *c, int (*fn)(void *arg), void *
 bool child_is_running(struct child *c);
 /* Waits for its end, and kills it if it ignores SIGTERM. */
 void child_stop(struct cluster *cl, struct child *c);
+/* For one that may hang in the kernel: kills it unless it has ended by then, and does not wait. */
+void child_abandon(struct cluster *cl, struct child *c, int64_t until_ms);
 
 #endif

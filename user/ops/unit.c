@@ -60,16 +60,21 @@ char *unit_query(const char *const *words)
 	return p.output.text;
 }
 
+static bool has_property(const char *unit, const char *name, const char *value)
+{
+	char *text = unit_query(
+		(const char *[]){"systemctl", "show", "--value", "--property", name, unit, NULL});
+	const bool is_equal = text && !strncmp(text, value, strlen(value));
+
+	free(text);
+	return is_equal;
+}
+
 bool unit_is_stopped(const char *unit)
 {
-	char *state = unit_query((const char *[]){"systemctl", "show",
-						  "--property=LoadState,ActiveState", unit, NULL});
-	const bool is_stopped =
-		state && !strstr(state, "LoadState=not-found") &&
-		(strstr(state, "ActiveState=inactive") || strstr(state, "ActiveState=failed"));
-
-	free(state);
-	return is_stopped;
+	return unit_has_systemd() && !has_property(unit, "ActiveState", "activ") &&
+	       (has_property(unit, "LoadState", "loaded") ||
+		has_property(unit, "LoadState", "masked"));
 }
 
 /* What the daemon of a unit says that it does or waits for; "" = nothing. */

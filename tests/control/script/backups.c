@@ -45,7 +45,7 @@ static void change_file(const char *verb, struct statement *s)
 		nas_remove(strdup(path));
 	else if (!strcmp(verb, "copy"))
 		nas_copy(path, strchr(s->rest, '*') ? take_path(s) : take_word(s));
-	else
+	else if (strcmp(verb, "has"))
 		violation("script", "nas %s is no statement", verb);
 }
 

@@ -196,6 +196,12 @@ const char *play_kill(struct statement *s)
 	return SCRIPT_OK;
 }
 
+const char *play_slay(struct statement *s)
+{
+	process_kill(*find_stopped(take_job(s)), SIGKILL);
+	return SCRIPT_OK;
+}
+
 const char *play_stop(struct statement *s)
 {
 	struct command *c = take_job(s);

@@ -64,6 +64,8 @@ static struct file *look_up(const char *verb, const char *path)
 {
 	if (nas_has(path))
 		nas_access(verb, path);
+	if (!strcmp(path, "/proc/self/mounts") && !file_find(path))
+		buffer_append(&file_create(path, S_IFREG)->content, NAS_MOUNTS, strlen(NAS_MOUNTS));
 	return file_find(path);
 }
 

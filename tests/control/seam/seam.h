@@ -234,6 +234,9 @@ void files_remove_stale_sockets(unsigned machine);
 FILE *file_stream(int fd, const char *mode);
 
 /* nas.c */
+#define NAS_MOUNTS                                                                                 \
+	"a /nas2 nfs rw 0 0\nb /nas nfs rw 0 0\nc /var/lib ext4 rw 0 0\nd / ext4 rw 0 0\n"
+
 extern struct nas {
 	struct file *files, *mount_point;
 	uint64_t hung_until;

@@ -157,6 +157,52 @@ static void a_manifest_names_no_file_outside_its_directory(void **state)
 	json_decref(o);
 }
 
+/* value: JSON; NULL = the field is missing. */
+static bool accepts_field(bool of_volume, const char *key, const char *value)
+{
+	struct backup b = {.n = 1,
+			   .at = {{"v", .bytes = 700, .shard_size = 1ull << 30, .replicas = 3}}};
+	json_auto_t *o = manifest_encode(&b);
+	json_t *in = of_volume ? json_array_get(json_object_get(o, "volumes"), 0) : o;
+
+	assert_false(json_object_del(in, key));
+	if (value)
+		assert_false(
+			json_object_set_new(in, key, json_loads(value, JSON_DECODE_ANY, NULL)));
+	manifest_decode(o, &b);
+	return !*b.damage;
+}
+
+static void a_manifest_has_valid_fields_or_is_damaged(void **state)
+{
+	static const char *const refused[][2] = {{"uuid", NULL},
+						 {"bytes", "0"},
+						 {"shard_size", "0"},
+						 {"shard_size", "4096"},
+						 {"shard_size", "137438953472"},
+						 {"replicas", "6"},
+						 {"replicas", "\"3\""},
+						 {"min_copies", "4"},
+						 {"min_copies", "-1"},
+						 {"data_bytes", "-1"},
+						 {"class", "\"a/b\""}};
+	static const char *const optional[] = {"replicas", "min_copies", "data_bytes", "class"};
+	struct backup b = {.n = 1, .at = {{"v", .bytes = 700, .shard_size = 1ull << 30}}};
+	json_auto_t *o = manifest_encode(&b);
+	json_t *volumes = json_object_get(o, "volumes");
+
+	for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++)
+		assert_false(accepts_field(true, refused[i][0], refused[i][1]));
+	for (size_t i = 0; i < sizeof(optional) / sizeof(*optional); i++)
+		assert_true(accepts_field(true, optional[i], NULL));
+	assert_false(accepts_field(false, "format", "2"));
+	assert_false(accepts_field(false, "base", "\"2027-01-04T020000Z0\""));
+	while (json_array_size(volumes) <= XBD_GROUP_MAX)
+		json_array_append(volumes, json_array_get(volumes, 0));
+	manifest_decode(o, &b);
+	assert_int_equal(b.n, 0);
+}
+
 #define FOLDERS_MAX 3u
 
 static void parse_folder(const char *text, struct series *s)
@@ -196,9 +242,9 @@ static void expect_choice(const char *const *folders, const char *only, const ch
 		for (const char *name = "abc"; *name; name++)
 			FOR_EACH (p, all)
 				if (*p->name == *name && p->verdict == PICK_TAKEN)
-					end += sprintf(end, "%c%s", *name, p->backup->name);
+					end += snprintf(end, 3, "%c%c", *name, *p->backup->name);
 				else if (*p->name == *name && p->verdict == PICK_AMBIGUOUS)
-					end += sprintf(end, "%c?", *name);
+					end += snprintf(end, 3, "%c?", *name);
 		assert_string_equal(found, wanted);
 		free(all.at);
 	}
@@ -345,6 +391,7 @@ int main(void)
 		cmocka_unit_test(a_volume_that_has_left_its_group_keeps_its_backups),
 		cmocka_unit_test(a_restore_takes_the_newest_backup_in_any_order),
 		cmocka_unit_test(a_volume_that_has_left_its_group_is_restored_only_if_wanted),
+		cmocka_unit_test(a_manifest_has_valid_fields_or_is_damaged),
 		cmocka_unit_test(a_manifest_names_no_file_outside_its_directory),
 		cmocka_unit_test(a_nightly_backup_runs_at_its_local_time),
 		cmocka_unit_test(summer_time_neither_adds_nor_skips_a_backup),

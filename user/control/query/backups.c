@@ -36,10 +36,19 @@ static struct lock_holder_options name_lock(const struct meta_backup *b)
 	return o;
 }
 
-const char *backup_find_runner(const struct meta_backup *b, const json_t *claims,
+/* The temporary volumes of one name differ only in their last characters. */
+static struct lock_holder_options name_restore_lock(const char *temporary)
+{
+	struct lock_holder_options o = {.has_random_suffix = true, .owns_keeper = true};
+
+	snprintf(o.stem[0], sizeof(o.stem[0]), "backup-restore-%08x-",
+		 crc32c(0, temporary, strlen(temporary) - RESTORING_RANDOM));
+	return o;
+}
+
+static const char *find_holder(struct lock_holder_options lock, const json_t *claims,
 			       const char *except)
 {
-	const struct lock_holder_options lock = name_lock(b);
 	const char *name;
 	json_t *o;
 
@@ -50,6 +59,17 @@ const char *backup_find_runner(const struct meta_backup *b, const json_t *claims
 			return get_text(o, "host");
 	}
 	return NULL;
+}
+
+const char *backup_find_runner(const struct meta_backup *b, const json_t *claims,
+			       const char *except)
+{
+	return find_holder(name_lock(b), claims, except);
+}
+
+const char *backup_find_restorer(const char *temporary, const json_t *claims)
+{
+	return find_holder(name_restore_lock(temporary), claims, NULL);
 }
 
 struct backup_state backup_read_state(const struct meta_backup *b,
@@ -112,10 +132,9 @@ bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_
 }
 
 /* A thread renews the lock, because a file server may block the caller for long. */
-int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const char *host,
-			struct lock_holder **out)
+static int announce(struct cluster *cl, struct lock_holder_options lock, const char *host,
+		    struct lock_holder **out)
 {
-	const struct lock_holder_options lock = name_lock(b);
 	json_auto_t *o = json_pack("{s:s}", "host", host);
 	char *text = json_dumps(o, JSON_COMPACT);
 	int err = -ENOMEM;
@@ -129,6 +148,18 @@ int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const c
 		return cluster_fail(cl, system_error(err), "cannot start a thread: %s",
 				    xbd_strerror(err));
 	return lock_holder_await(*out, cl->why, sizeof(cl->why));
+}
+
+int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const char *host,
+			struct lock_holder **out)
+{
+	return announce(cl, name_lock(b), host, out);
+}
+
+int backup_announce_restore(struct cluster *cl, const char *temporary, const char *host,
+			    struct lock_holder **out)
+{
+	return announce(cl, name_restore_lock(temporary), host, out);
 }
 
 json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes *volumes,

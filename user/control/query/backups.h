@@ -38,6 +38,10 @@ bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_
 /* Shows a run as in progress, until lock_holder_free. That follows in any case. */
 int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const char *host,
 			struct lock_holder **out);
+/* The same for a restore, by the name of its temporary volume. */
+int backup_announce_restore(struct cluster *cl, const char *temporary, const char *host,
+			    struct lock_holder **out);
+const char *backup_find_restorer(const char *temporary, const json_t *claims);
 /* An element of "backups" in "xbd backup list --json". */
 json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes *volumes,
 			const struct backup_state *state, uint64_t now);

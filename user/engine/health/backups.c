@@ -82,7 +82,7 @@ static const char *explain_run(const struct backup_state *b)
 static const char *explain_access(const struct backup_state *b)
 {
 	if (b->stock.access == FOLDER_MISSING)
-		return "its folder is missing or cannot be read";
+		return "its folder is missing, incomplete or unreadable";
 	return b->stock.access == FOLDER_HUNG ? "its folder does not respond" : NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "engine/health/finding.h"
 
 #define RESTORING_PREFIX "restoring-" /* of a volume that a restore has not completed */
+#define RESTORING_RANDOM 8u	      /* characters at the end of its name */
 
 #define BACKUP_SNAPSHOT_PREFIX "xbd-backup-"
 

@@ -11,7 +11,7 @@
 	  "backup run {other}\"")                                                                  \
 	X(BACKUP_HISTORY_DAMAGED, NOTE, "volume", "{n} of its earlier backups cannot be restored", \
 	  "on host {address}, see \"xbd backup list {other}\", and check the storage")             \
-	X(BACKUP_UNREACHABLE, DEGRADED, "volume", "its backups cannot be restored now: {reason}",  \
+	X(BACKUP_UNREACHABLE, DEGRADED, "volume", "its backups are out of reach: {reason}",        \
 	  "check the file system of {path} on host {address}")                                     \
 	X(BACKUP_NEEDS_OLD_KEY, DEGRADED, "volume",                                                \
 	  "its keys have changed, and its backups open only with the former ones",                 \

@@ -23,6 +23,19 @@ static void check_timer(struct survey *s, const struct meta_backups *schedules)
 	FINDINGS_ADD(&s->findings, BACKUP_TIMER_STOPPED, 0);
 }
 
+/* One in the middle of its receive is found by survey_books(). Older releases take no lock. */
+static void check_restore(struct survey *s, const struct copies *c, const json_t *claims)
+{
+	const char *name = c->v->name;
+
+	if (strncmp(name, RESTORING_PREFIX, strlen(RESTORING_PREFIX)) || copies_are_owned(c) ||
+	    backup_find_restorer(name, claims) ||
+	    findings_find(&s->findings, FINDING_RESTORE_UNFINISHED, "volume", name))
+		return;
+	findings_about(&s->findings, "volume", name, HEALTH_GOOD);
+	FINDINGS_ADD(&s->findings, RESTORE_UNFINISHED, .other = name);
+}
+
 void survey_backups(struct survey *s, const struct cluster_view *w)
 {
 	const struct meta_volumes all = {w->volumes, w->nvolumes};
@@ -49,5 +62,7 @@ void survey_backups(struct survey *s, const struct cluster_view *w)
 		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
 		FINDINGS_ADD(&s->findings, BACKUP_SCHEDULE_LOST, .other = v->name);
 	}
+	for (size_t i = 0; i < w->nvolumes; i++)
+		check_restore(s, &w->copies[i], w->claims);
 	check_timer(s, &schedules);
 }

@@ -57,7 +57,7 @@ struct backup_timer {
 };
 
 /*
- * Runs this host's schedules that are due, and checks the folders of the others. It repeats that
+ * Checks the folders of this host's schedules, and runs those that are due. It repeats that
  * every minute for as long as a run lasts.
  */
 int backup_run_due(struct backup_timer *t);
@@ -66,19 +66,24 @@ int backup_run_due(struct backup_timer *t);
 struct backup_stock backup_take_stock(const struct series *s, uint64_t newest);
 /* A broken backup stays so until the next one. */
 int backup_record_stock(struct cluster *cl, const struct meta_backup *b, struct backup_stock stock);
-/* For any reader: tells the folder's schedule, if this cluster has one, of damage. Keeps cl->why.
+/*
+ * For any reader: tells the folder's schedule, if this cluster has one, of damage. True: the newest
+ * backup of that schedule is missing. Keeps cl->why.
  */
-void backup_report_damage(const struct folder *f);
+bool backup_report_stock(const struct folder *f);
 
 struct restore {
 	struct folder *folder;
 	const struct backup *backup; /* it can be restored */
 	const struct backup_file *file;
 	struct volume_request request; /* with the name of the new volume */
+	bool is_done;		       /* out */
 
 	/* private */
 	const struct backup *start; /* of its chain */
-	struct xbd_uuid hold;	    /* zero = it has none */
+	uint32_t hold;		    /* 0 = it has none */
+	char temporary[XBD_NAME_MAX + 1];
+	struct lock_holder *announcement;
 };
 
 struct restores {
@@ -100,7 +105,7 @@ enum restore_target {
 int backup_plan_restore(struct cluster *cl, struct restore *r);
 /* Keeps retention from the backups, until each is restored. If that fails, they stay for a day. */
 void backup_hold_all(struct cluster *cl, struct restores *all);
-/* r: one of all. The volume gets its name only when it is complete. */
-int backup_restore_volume(struct cluster *cl, struct restores *all, struct restore *r);
+/* group: a part of all. Its volumes get their names only when all of them are complete. */
+int backup_restore_group(struct cluster *cl, struct restores *all, struct restores group);
 
 #endif

@@ -111,10 +111,12 @@ static void read_backup(const struct folder *f, struct backup *b)
 	if (!err)
 		manifest_decode(manifest, b);
 	FOR_EACH (file, *b)
-		err = err ?: check_size(f, STREAM_PATH(f, b, "", file), file->bytes);
+		if (!f->only || !strcmp(f->only, file->volume))
+			err = err ?: check_size(f, STREAM_PATH(f, b, "", file), file->bytes);
 	if (err)
 		note_damage(b, f->cl->why);
-	if (*b->damage || load_json(f, PATH(f, "%s/" DAMAGE_FILE, b->name), &mark))
+	if (*b->damage || (f->only && b->n > 1) ||
+	    load_json(f, PATH(f, "%s/" DAMAGE_FILE, b->name), &mark))
 		return;
 	b->is_marked = true;
 	note_damage(b, json_string_value(json_object_get(mark, "cause")) ?: "it is damaged");
@@ -185,7 +187,7 @@ int folder_find(struct folder *f, const char *path)
 		return err;
 	return cluster_fail(f->cl, -ENOENT,
 			    "%s has no backups: name the folder of a volume, such as DIR/vol0, or "
-			    "one backup in it",
+			    "one backup in it, which must keep its name",
 			    path);
 }
 
@@ -274,10 +276,10 @@ bool folder_has_deleted(const struct folder *f, const struct backup *b)
 	       !access(PATH(f, OWNER_FILE), F_OK);
 }
 
-#define HOLD_PATH(f, b, id) PATH(f, "%s/" HOLD_PREFIX "%.8s", (b)->name, UUID_TEXT(id))
+#define HOLD_PATH(f, b, id) PATH(f, "%s/" HOLD_PREFIX "%08x", (b)->name, id)
 
 /* The file server sets the time of the file, so the reader's clock does not matter. */
-int folder_hold(const struct folder *f, const struct backup *b, const struct xbd_uuid *id)
+int folder_hold(const struct folder *f, const struct backup *b, uint32_t id)
 {
 	const char *path = HOLD_PATH(f, b, id);
 	struct new_file file;
@@ -286,7 +288,7 @@ int folder_hold(const struct folder *f, const struct backup *b, const struct xbd
 	return err ? FILE_FAIL(f->cl->why, err, "write", path) : 0;
 }
 
-void folder_release(const struct folder *f, const struct backup *b, const struct xbd_uuid *id)
+void folder_release(const struct folder *f, const struct backup *b, uint32_t id)
 {
 	(void)unlink(HOLD_PATH(f, b, id));
 }
@@ -318,9 +320,8 @@ int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner)
 			PATH(f, OWNER_FILE));
 	if (err || !GUARD(FOLDER_OF_SCHEDULE, strcmp(get_text(o, "volume"), UUID_TEXT(owner))))
 		return err;
-	return cluster_fail(
-		f->cl, -XBD_EEXISTS,
-		"%s has the backups of another volume of this name: move that folder out of "
-		"its directory, or choose another one",
-		f->path);
+	return cluster_fail(f->cl, -XBD_EEXISTS,
+			    "%s has the backups of another volume of this name: rename that "
+			    "folder, or choose another directory",
+			    f->path);
 }

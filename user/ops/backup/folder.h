@@ -8,11 +8,12 @@
 #include "control/cluster.h"
 #include "ops/backup/series.h"
 
-/* Starts zeroed, except for cl. */
+/* Starts zeroed, except for cl and perhaps `only`. */
 struct folder {
 	struct cluster *cl;
 	char path[PATH_MAX / 2];
-	struct series series;	    /* after folder_read */
+	const char *only;     /* or NULL: damage that may be that of other volumes is ignored */
+	struct series series; /* after folder_read */
 	const struct backup *named; /* after folder_find; NULL = the path is that of the folder */
 	bool is_foreign; /* folder_find has failed, because the path is something else than these */
 };
@@ -32,8 +33,8 @@ void folder_mark_damage(const struct folder *f, struct backup *b);
 /* Has retention deleted b since folder_read? */
 bool folder_has_deleted(const struct folder *f, const struct backup *b);
 /* Keeps retention, on any host, from deleting b and its bases for a day. It can be repeated. */
-int folder_hold(const struct folder *f, const struct backup *b, const struct xbd_uuid *id);
-void folder_release(const struct folder *f, const struct backup *b, const struct xbd_uuid *id);
+int folder_hold(const struct folder *f, const struct backup *b, uint32_t id);
+void folder_release(const struct folder *f, const struct backup *b, uint32_t id);
 /* Returns a descriptor. flags: O_RDONLY, or O_WRONLY for a new file of a begun backup. */
 int folder_open_stream(const struct folder *f, const struct backup *b,
 		       const struct backup_file *file, int flags);

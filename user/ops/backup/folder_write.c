@@ -39,12 +39,12 @@ int folder_create(const struct folder *f, const struct xbd_uuid *owner)
 	FOR_EACH (e, list)
 		if (GUARD(FOLDER_NOT_ADOPTED,
 			  folder_has_suffix((*e)->d_name, ""))) /* retention would delete it */
-			return cluster_fail(
-				f->cl, -XBD_EEXISTS,
-				"%s has backups of an unknown volume: move that folder out of its "
-				"directory, or choose another one",
-				f->path);
-	return err ?: folder_save_json(f, PATH(f, OWNER_FILE), o) ?: sync_directory(f, PATH(f, ".."));
+			return cluster_fail(f->cl, -XBD_EEXISTS,
+					    "%s has backups of an unknown volume: rename that "
+					    "folder, or choose another directory",
+					    f->path);
+	err = err ?: folder_save_json(f, PATH(f, OWNER_FILE), o);
+	return err ?: sync_directory(f, PATH(f, ".."));
 }
 
 int folder_begin(const struct folder *f, struct backup *b, uint64_t now)

@@ -5,6 +5,8 @@
 #include "base/container.h"
 #include "base/crc32c.h"
 #include "base/guard.h"
+#include "control/admin/admin.h"
+#include "control/commit/events.h"
 #include "control/query/ancestry.h"
 #include "control/query/book.h"
 #include "ops/backup/backup.h"
@@ -12,14 +14,9 @@
 #include "ops/volume/change.h"
 #include "sys/io/clock.h"
 
-#define RENEW_MS 600000
-#define KEYS_MAX (XBD_KEYRING_SLOTS / XBD_KEY_SLOTS)
-
-/* The volume's name, which may be cut, its digest, and a random part. */
-struct temporary {
-	char name[XBD_NAME_MAX + 1];
-	size_t common_len;
-};
+#define RENEW_MS  600000
+#define KILLED_MS 15000u
+#define KEYS_MAX  (XBD_KEYRING_SLOTS / XBD_KEY_SLOTS)
 
 struct chain {
 	struct layers layers;
@@ -35,31 +32,62 @@ static void chain_free(struct chain *c)
 	free(c->headers);
 }
 
-static int name_temporary(struct cluster *cl, const char *volume, struct temporary *t)
+/* The volume's name, which may be cut, its digest, and a random part. */
+static int name_temporary(struct cluster *cl, struct restore *r)
 {
+	const char *name = r->request.name;
 	struct xbd_uuid id;
 	int err = cluster_new_uuid(cl, &id);
 
-	t->common_len = (size_t)snprintf(t->name, sizeof(t->name), RESTORING_PREFIX "%.36s-%08x",
-					 volume, crc32c(0, volume, strlen(volume)));
-	snprintf(t->name + t->common_len, sizeof(t->name) - t->common_len, "%.8s", UUID_TEXT(&id));
+	snprintf(r->temporary, sizeof(r->temporary), RESTORING_PREFIX "%.36s-%08x%.*s", name,
+		 crc32c(0, name, strlen(name)), (int)RESTORING_RANDOM, UUID_TEXT(&id));
 	return err;
 }
 
-static int delete_temporary(struct cluster *cl, const char *name)
+/* The lock of a killed restore lasts for a moment. */
+static int await_other_restore(struct cluster *cl, const struct restore *r)
 {
-	return volume_delete(cl, name, DELETE_SNAPSHOTS, (char[XBD_NAME_MAX + 1]){0});
+	for (struct deadline d = {.timeout_ms = KILLED_MS};;) {
+		json_auto_t *claims = NULL;
+		int err = cluster_open(cl, false) ?: claims_load(cl, &claims);
+		const char *host = backup_find_restorer(r->temporary, claims);
+
+		if (err || !host)
+			return err;
+		err = cluster_wait(cl, &d);
+		if (err == -ETIMEDOUT)
+			return cluster_fail(cl, -ERR_LOCKED,
+					    "host %s is restoring it: wait for that, or stop it",
+					    host);
+		if (err)
+			return err;
+	}
 }
 
-/* Those of killed restores. A concurrent one loses its volume, or keeps it open and so wins. */
-static int delete_leftovers(struct cluster *cl, const struct temporary *t)
+/* A killed process has left its control socket, and the stores still count it as the owner. */
+static int delete_temporary(struct cluster *cl, const char *name)
 {
+	struct deadline d = {.timeout_ms = KILLED_MS};
+	char path[ADMIN_PATH_MAX];
+	int err;
+
+	do
+		err = volume_delete(cl, name, DELETE_SNAPSHOTS, (char[XBD_NAME_MAX + 1]){0});
+	while (err == -EBUSY && !cluster_wait(cl, &d));
+	if (!err && !admin_path(path, sizeof(path), cl->conf->run_dir, "export", name))
+		(void)unlink(path);
+	return err == -XBD_ENOTFOUND ? 0 : err;
+}
+
+static int delete_leftovers(struct cluster *cl, const struct restore *r)
+{
+	const size_t len = strlen(r->temporary);
 	AUTO(meta_volumes) all = {0};
 	int err = cluster_list_volumes(cl, &all);
 
 	FOR_EACH (v, all)
-		if (!err && strlen(v->name) == strlen(t->name) &&
-		    !strncmp(v->name, t->name, t->common_len) &&
+		if (!err && strlen(v->name) == len &&
+		    !strncmp(v->name, r->temporary, len - RESTORING_RANDOM) &&
 		    (err = delete_temporary(cl, v->name)))
 			return cluster_fail(cl, err,
 					    "cannot delete the volume of another restore: %s",
@@ -67,19 +95,38 @@ static int delete_leftovers(struct cluster *cl, const struct temporary *t)
 	return err;
 }
 
-static int hold_backup(const struct restore *r)
+static int begin_restore(struct cluster *cl, struct restore *r)
 {
-	return GUARD(RESTORE_HOLDS, folder_hold(r->folder, r->backup, &r->hold));
+	char host[XBD_NAME_MAX + 1];
+	int err = name_temporary(cl, r) ?: GUARD(RESTORE_ALONE, await_other_restore(cl, r));
+
+	err = err
+		      ?: backup_announce_restore(cl, r->temporary, event_name_host(cl->conf, host),
+						 &r->announcement);
+	return err ?: delete_leftovers(cl, r);
 }
 
+static int hold_backup(const struct restore *r)
+{
+	return GUARD(RESTORE_HOLDS, folder_hold(r->folder, r->backup, r->hold));
+}
+
+/* The repeat of a killed restore takes over its hold. */
 void backup_hold_all(struct cluster *cl, struct restores *all)
 {
+	char host[XBD_NAME_MAX + 1];
+
+	event_name_host(cl->conf, host);
 	all->renew_ms = clock_now_ms() + RENEW_MS;
-	FOR_EACH (r, *all)
-		if (cluster_new_uuid(cl, &r->hold) || hold_backup(r))
+	FOR_EACH (r, *all) {
+		r->hold = crc32c(crc32c(0, host, strlen(host) + 1), r->request.name,
+				 strlen(r->request.name)) |
+			  1;
+		if (hold_backup(r))
 			cluster_note(cl,
 				     "volume %s: a schedule may delete its backup meanwhile: %s",
 				     r->request.name, cl->why);
+	}
 }
 
 static int renew_holds(struct transfer *t)
@@ -90,7 +137,7 @@ static int renew_holds(struct transfer *t)
 		return 0;
 	c->all->renew_ms = clock_now_ms() + RENEW_MS;
 	FOR_EACH (r, *c->all)
-		if (!uuid_zero(&r->hold))
+		if (r->hold)
 			(void)hold_backup(r);
 	return 0;
 }
@@ -159,7 +206,7 @@ static void add_present_keys(struct cluster *cl, struct chain *c)
 	const struct meta_volume *v;
 	struct xbd_book_keys keys;
 
-	if (cluster_list_volumes(cl, &all) || nodes_load(cl, &nodes))
+	if (cluster_open(cl, false) ?: cluster_list_volumes(cl, &all) ?: nodes_load(cl, &nodes))
 		return;
 	v = ancestry_find(all.at, all.n, &c->r->file->uuid);
 	if (v && !book_read_start(cl, &nodes, v, XBD_BOOK_KEYS, &keys, sizeof(keys)) &&
@@ -207,8 +254,9 @@ static int read_chain(struct cluster *cl, struct chain *c)
 	return 0;
 }
 
-static int receive_chain(struct cluster *cl, struct chain *c, const char *volume)
+static int receive_chain(struct cluster *cl, struct chain *c)
 {
+	const char *volume = c->r->temporary;
 	const struct backup_file *file = c->r->file;
 	struct receive x = {.transfer = {cl, volume, -1, renew_holds, .ctx = c},
 			    .request = c->r->request,
@@ -217,6 +265,7 @@ static int receive_chain(struct cluster *cl, struct chain *c, const char *volume
 	int err;
 
 	x.request.name = volume;
+	cluster_close(cl); /* the folder may have blocked for longer than a lease of locks lasts */
 	err = stream_receive(&x);
 	cluster_close(cl); /* the receive may have left a read-only copy of the metadata */
 	if (err == -XBD_ENOTFOUND)
@@ -234,40 +283,60 @@ static int explain_damage(struct cluster *cl, const struct chain *c, int err)
 				    "backup %s was deleted meanwhile: see \"xbd backup list %s\"",
 				    b->name, f->path);
 	folder_mark_damage(f, b);
-	backup_report_damage(f);
+	(void)backup_report_stock(f);
 	return cluster_fail(cl, err,
 			    "backup %s: %s; \"xbd backup verify %s\" shows which are intact",
 			    b->name, cl->why, f->path);
 }
 
-static int fill_volume(struct cluster *cl, struct chain *c, const struct temporary *t)
-{
-	int err = receive_chain(cl, c, t->name) ?: volume_rename(cl, t->name, c->r->request.name);
-	const struct failure first = cluster_save_failure(cl, err);
-
-	if (!err)
-		return 0;
-	err = delete_temporary(cl, t->name);
-	if (err && err != -XBD_ENOTFOUND)
-		cluster_note(cl, "the next restore deletes volume %s: %s", t->name, cl->why);
-	return cluster_restore_failure(cl, &first);
-}
-
-int backup_restore_volume(struct cluster *cl, struct restores *all, struct restore *r)
+static int fill_volume(struct cluster *cl, struct restores *all, struct restore *r,
+		       bool *is_damaged)
 {
 	AUTO(chain) c = {.all = all, .r = r};
-	struct temporary t;
-	int err = read_chain(cl, &c) ?: name_temporary(cl, r->request.name, &t);
+	int err = read_chain(cl, &c) ?: receive_chain(cl, &c);
 
-	err = err ?: delete_leftovers(cl, &t) ?: fill_volume(cl, &c, &t);
-	if (c.layers.is_damaged)
-		err = explain_damage(cl, &c, err);
-	if (!err && c.layers.lacks_snapshot)
+	*is_damaged = c.layers.is_damaged;
+	if (*is_damaged)
+		return explain_damage(cl, &c, err);
+	if (c.layers.lacks_snapshot)
 		cluster_note(cl, "volume %s gets no snapshot, because its stores are nearly full",
 			     r->request.name);
-	if (!err || c.layers.is_damaged) {
-		folder_release(r->folder, r->backup, &r->hold);
-		r->hold = (struct xbd_uuid){0};
-	}
 	return err;
+}
+
+static void end_restore(struct cluster *cl, struct restore *r, bool keeps_hold)
+{
+	if (r->announcement && !r->is_done && delete_temporary(cl, r->temporary))
+		cluster_note(cl, "the next restore deletes volume %s: %s", r->temporary, cl->why);
+	lock_holder_free(r->announcement);
+	r->announcement = NULL;
+	if (keeps_hold)
+		return;
+	folder_release(r->folder, r->backup, r->hold);
+	r->hold = 0;
+}
+
+static int blame(struct cluster *cl, const struct restore *r, int err)
+{
+	return err ? cluster_fail(cl, err, "volume %s: %s", r->request.name, cl->why) : 0;
+}
+
+int backup_restore_group(struct cluster *cl, struct restores *all, struct restores group)
+{
+	bool is_damaged = false;
+	struct failure first;
+	int err = 0;
+
+	FOR_EACH (r, group)
+		err = err ?: blame(cl, r, begin_restore(cl, r));
+	FOR_EACH (r, group)
+		err = err ?: blame(cl, r, fill_volume(cl, all, r, &is_damaged));
+	FOR_EACH (r, group) {
+		err = err ?: blame(cl, r, volume_rename(cl, r->temporary, r->request.name));
+		r->is_done = !err;
+	}
+	first = cluster_save_failure(cl, err);
+	FOR_EACH (r, group)
+		end_restore(cl, r, err && !is_damaged);
+	return cluster_restore_failure(cl, &first);
 }

@@ -119,6 +119,12 @@ static const struct backup *find_newest(const struct run *r)
 	return s->n ? &s->at[s->n - 1] : NULL;
 }
 
+/* The folder may have blocked for longer than the lease of this process's locks lasts. */
+static void reconnect(struct run *r)
+{
+	cluster_close(r->cl);
+}
+
 /* Returns their number, or an error. */
 static int drop_snapshots(struct run *r, const struct backup *kept)
 {
@@ -144,6 +150,7 @@ static int clean_up(struct run *r, const struct backup *fresh)
 			       series_plan_retention(b->retain, b->full_every, b->every_s), fresh);
 	struct failure files = cluster_save_failure(r->cl, res);
 
+	reconnect(r);
 	if (r->folder.series.at) { /* it was read */
 		runs->stock = backup_take_stock(&r->folder.series, runs->newest);
 		runs->stock.is_broken |= was_broken;
@@ -199,6 +206,7 @@ static int take_snapshots(struct run *r, struct backup *b)
 		memcpy(names.at[i], r->volumes.at[i]->name, sizeof(names.at[i]));
 		backup_name_snapshot(b, s.names.at[i]);
 	}
+	reconnect(r);
 	err = group_create_snapshot(r->cl, &names, OP_KEEP_OWNER, &s);
 	b->time = s.time_ns / NS_S;
 	for (b->n = 0; !err && b->n < names.n; b->n++) {
@@ -235,15 +243,16 @@ static int explain_failure(struct run *r, const struct transfer *t, const struct
 	AUTO(meta_volume) v = {0};
 
 	if (err == -XBD_EFILEFULL)
-		return cluster_fail(
-			r->cl, err,
-			"%s is full: free space there, or lower --retain or --full-every",
-			r->folder.path);
-	if (err != -EINTR && !cluster_get_volume(r->cl, file->volume, &v) &&
+		return cluster_fail(r->cl, err,
+				    "%s is full: free space there, or lower --retain or "
+				    "--full-every, which shortens the time that the backups cover; "
+				    "--retain 1 keeps only the newest chain",
+				    r->folder.path);
+	if (!process_is_stopping() && !cluster_get_volume(r->cl, file->volume, &v) &&
 	    !backup_find_snapshot(r->cl, &v, &file->snapshot, NULL))
 		return cluster_fail(r->cl, err,
-				    "the snapshot of volume %s was deleted meanwhile, as when its "
-				    "writes lack space: see \"xbd df\"",
+				    "the snapshot of volume %s was deleted meanwhile, by a command "
+				    "or because writes lacked space: see \"xbd df\"",
 				    file->volume);
 	if (t->lost.n)
 		return cluster_fail(r->cl, err,

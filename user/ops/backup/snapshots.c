@@ -7,7 +7,8 @@
 #include "engine/core/record.h"
 #include "ops/snapshot/snapshot.h"
 
-#define FREE_SHARE 10u /* with less, a store takes no snapshot */
+#define FREE_SHARE   10u /* with less, a store takes no snapshot */
+#define MARGIN_SHARE 32u
 
 const char *backup_name_snapshot(const struct backup *b, char name[XBD_NAME_MAX + 1])
 {
@@ -91,7 +92,7 @@ int backup_drop_snapshots(struct cluster *cl, const char *volume, const struct b
 	FOR_EACH (b, book) {
 		int res;
 
-		if (err || !is_obsolete(b, kept) || *b->snapshot.holds)
+		if (err || !is_obsolete(b, kept))
 			continue;
 		res = snapshot_delete(cl, volume, b->snapshot.name, OP_KEEP_OWNER);
 		n += res >= 0;
@@ -101,21 +102,38 @@ int backup_drop_snapshots(struct cluster *cl, const char *volume, const struct b
 	return err ?: n;
 }
 
+/* It has little free space, or little that is not promised to some volume. */
+static bool is_short(const struct node_live *live)
+{
+	return live->free < live->blocks / FREE_SHARE ||
+	       live->free < live->reserve + live->blocks / MARGIN_SHARE;
+}
+
+/* Within the size of a volume that is not thin, its snapshots take no other volume's space. */
+static bool takes_shared_space(const struct copies *c, const char *node)
+{
+	FOR_ALL_MEMBERS (c->v, i, k) {
+		const struct copy *copy = &c->of[i][k];
+		const uint64_t promised = c->v->thin ? 0 : meta_shard_blocks(c->v, i);
+
+		if (copy->kept && copy->used + copy->kept > promised &&
+		    !strcmp(node_in(c->v, i, k), node))
+			return true;
+	}
+	return false;
+}
+
 static bool holds_scarce_space(struct cluster *cl, const struct nodes *nodes,
 			       const struct meta_volume *v)
 {
 	AUTO(copies) c = {0};
 
 	for (size_t i = 0; i < nodes->n; i++) {
-		const struct node_live *live = &nodes->live[i];
-		const char *node = nodes->node[i].name;
-
-		if (!live->here || live->free >= live->blocks / FREE_SHARE ||
-		    !node_count_shards(node, v, 1))
+		if (!is_short(&nodes->live[i]) || !node_count_shards(nodes->node[i].name, v, 1))
 			continue;
 		if (!c.of && (copies_ask(&c, cl, nodes, v) || cuts_survey_all(&c, 1, cl, nodes)))
 			return false;
-		if (copies_kept(&c, node))
+		if (takes_shared_space(&c, nodes->node[i].name))
 			return true;
 	}
 	return false;

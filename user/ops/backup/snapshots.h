@@ -20,7 +20,7 @@ int backup_was_written_since(struct cluster *cl, const struct meta_volume *v,
  * Returns their number, or an error.
  */
 int backup_drop_snapshots(struct cluster *cl, const char *volume, const struct backup *kept);
-/* Deletes them if the volume's snapshots hold space on a node that is nearly full. */
+/* Deletes them if the volume's snapshots hold space that other volumes may soon lack. */
 void backup_give_way(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v);
 
 #endif

@@ -44,19 +44,35 @@ static bool has_later_backup(const struct folder *f)
 	       strcmp(now.series.at[now.series.n - 1].name, f->series.at[f->series.n - 1].name) > 0;
 }
 
-/* A copy of the folder elsewhere says nothing about the schedule. */
-void backup_report_damage(const struct folder *f)
+static uint64_t find_newest(struct cluster *cl, const struct meta_backup *b)
 {
-	const struct backup_stock stock = backup_take_stock(&f->series, 0);
+	struct meta_intent state;
+
+	return cluster_get_intent(cl, INTENT_RUNS, &b->id, &state) ? 0 : state.runs.newest;
+}
+
+/* A copy of the folder elsewhere says nothing about the schedule. */
+bool backup_report_stock(const struct folder *f)
+{
 	const struct failure cause = cluster_save_failure(f->cl, 0);
 	AUTO(meta_backups) schedules = {0};
+	bool lacks_newest = false;
 
-	if (!GUARD(DAMAGE_IS_REPORTED, stock.damaged))
-		return;
-	(void)backups_load(f->cl, &schedules);
-	FOR_EACH (b, schedules)
-		if (!strcmp(b->folder, f->path) && !folder_check_owner(f, &b->owner) &&
-		    !GUARD(STOCK_IS_CURRENT, has_later_backup(f)))
-			(void)backup_record_stock(f->cl, b, stock);
+	if (!f->cl->lacks_metadata && GUARD(DAMAGE_IS_REPORTED, true))
+		(void)backups_load(f->cl, &schedules);
+	FOR_EACH (b, schedules) {
+		struct backup_stock stock;
+
+		if (strcmp(b->folder, f->path) || folder_check_owner(f, &b->owner))
+			continue;
+		stock = backup_take_stock(&f->series, find_newest(f->cl, b));
+		if (!(stock.is_broken || stock.damaged) ||
+		    GUARD(STOCK_IS_CURRENT, has_later_backup(f)))
+			continue;
+		lacks_newest = stock.is_broken &&
+			       series_can_restore(&f->series, &f->series.at[f->series.n - 1]);
+		(void)backup_record_stock(f->cl, b, stock);
+	}
 	cluster_restore_failure(f->cl, &cause);
+	return lacks_newest;
 }

@@ -23,7 +23,7 @@
 struct job {
 	struct meta_backup schedule;
 	uint64_t newest;
-	bool is_due, backs_off;
+	bool is_due, may_run, is_running;
 	_Atomic int64_t check_ms; /* when it began to read the folder; 0 = it does not */
 	_Atomic bool has_ended;
 	bool is_reported;
@@ -39,6 +39,7 @@ struct jobs {
 struct target {
 	struct target *next;
 	char mount[META_FOLDER_MAX];
+	bool only_checks; /* beside a run, which may hang in the middle */
 	struct shmem memory;
 	struct jobs jobs;
 	struct child child;
@@ -55,38 +56,39 @@ static void run_job(struct cluster *cl, struct job *j, bool is_full)
 	j->result.err = backup_run(cl, &j->schedule.id, is_full, &j->result.backup);
 	memcpy(j->result.why, cl->why, sizeof(cl->why));
 	cluster_close(cl); /* a send may have left a read-only copy of the metadata */
-	j->has_ended = true;
 }
 
-/* True: a backup is needed now. */
-static bool check_folder(struct cluster *cl, struct job *j)
+static void record_stock(struct cluster *cl, const struct job *j, struct backup_stock stock)
+{
+	if (backup_record_stock(cl, &j->schedule, stock))
+		cluster_note(cl, "%s", cl->why);
+}
+
+static void check_folder(struct cluster *cl, struct job *j)
 {
 	struct backup_stock stock = {.access = FOLDER_MISSING};
 	AUTO(folder) f = {.cl = cl};
 
 	memcpy(f.path, j->schedule.folder, sizeof(j->schedule.folder));
 	j->check_ms = clock_now_ms();
-	if (!folder_check_owner(&f, &j->schedule.owner) && !folder_read(&f))
+	if (!(folder_check_owner(&f, &j->schedule.owner) ?: folder_read(&f)))
 		stock = backup_take_stock(&f.series, j->newest);
 	j->check_ms = 0;
-	if (backup_record_stock(cl, &j->schedule, stock))
-		cluster_note(cl, "%s", cl->why);
-	return stock.is_broken;
+	record_stock(cl, j, stock);
+	j->is_due |= stock.is_broken && j->may_run;
 }
 
 static int run_jobs(struct cluster *cl, const void *arg)
 {
 	const struct jobs *all = arg;
 
-	process_catch_stop();
 	FOR_EACH (j, *all)
+		if (GUARD(TIMER_CHECKS_FOLDER, true))
+			check_folder(cl, j);
+	process_catch_stop();
+	FOR_EACH (j, *all) {
 		if (j->is_due && !process_is_stopping())
 			run_job(cl, j, all->is_full);
-	FOR_EACH (j, *all) {
-		if (j->is_due || process_is_stopping())
-			continue;
-		if (GUARD(TIMER_CHECKS_FOLDER, check_folder(cl, j)) && !j->backs_off)
-			run_job(cl, j, false);
 		j->has_ended = true;
 	}
 	return 0;
@@ -99,27 +101,28 @@ static void find_mount(const char *folder, char mount[META_FOLDER_MAX])
 	char line[2 * PATH_MAX];
 	struct mntent m;
 
-	snprintf(mount, META_FOLDER_MAX, "%.*s", table ? 0 : (int)(strrchr(folder, '/') - folder),
-		 folder);
-	while (table && getmntent_r(table, &m, line, sizeof(line))) {
+	if (!table)
+		return;
+	while (getmntent_r(table, &m, line, sizeof(line))) {
 		const size_t len = strlen(m.mnt_dir);
 
 		if (len > strlen(mount) && !strncmp(folder, m.mnt_dir, len) &&
 		    (!folder[len] || folder[len] == '/'))
 			memcpy(mount, m.mnt_dir, len + 1);
 	}
-	if (table)
-		fclose(table);
+	fclose(table);
 }
 
 /* NULL = no memory. */
-static struct target *find_target(struct timer *t, const struct meta_backup *b, size_t jobs_max)
+static struct target *find_target(struct timer *t, const struct meta_backup *b, bool only_checks,
+				  size_t jobs_max)
 {
-	struct target wanted = {.next = t->targets}, *found = t->targets;
+	struct target wanted = {.next = t->targets, .only_checks = only_checks},
+		      *found = t->targets;
 
 	if (GUARD(TIMER_SEPARATES_TARGETS, true))
 		find_mount(b->folder, wanted.mount);
-	while (found && strcmp(found->mount, wanted.mount))
+	while (found && (strcmp(found->mount, wanted.mount) || found->only_checks != only_checks))
 		found = found->next;
 	if (found)
 		return found;
@@ -159,7 +162,7 @@ static void tick_free(struct tick *k)
 	json_decref(k->claims);
 }
 
-/* Keeps only the schedules of this host that it is not running already. */
+/* Keeps only the schedules of this host. */
 static int load_tick(struct cluster *cl, struct tick *k)
 {
 	int err = backups_load(cl, &k->schedules);
@@ -169,35 +172,39 @@ static int load_tick(struct cluster *cl, struct tick *k)
 		return err;
 	event_name_host(cl->conf, k->host);
 	FOR_EACH (b, k->schedules)
-		if (!strcmp(b->host, k->host) &&
-		    strcmp(backup_find_runner(b, k->claims, NULL) ?: "", k->host))
+		if (!strcmp(b->host, k->host))
 			k->schedules.at[n++] = *b;
 	k->schedules.n = n;
 	if (!n)
 		return 0;
 	(void)backup_follow_volumes(cl); /* or at the next tick */
-	return cluster_list_volumes(cl, &k->volumes) ?: cluster_list_intents(cl, &k->intents) ?: nodes_load(cl, &k->nodes);
+	err = cluster_list_volumes(cl, &k->volumes) ?: cluster_list_intents(cl, &k->intents);
+	return err ?: nodes_load(cl, &k->nodes);
 }
 
 static int add_job(struct timer *t, const struct tick *k, const struct meta_backup *b)
 {
 	const struct backup_volumes volumes = backup_find_volumes(b, &k->volumes);
-	struct backup_state state = backup_read_state(b, &k->intents, NULL);
-	struct target *target = find_target(t, b, k->schedules.n);
+	struct backup_state state = backup_read_state(b, &k->intents, k->claims);
+	struct target *target =
+		find_target(t, b, !strcmp(state.runner ?: "", k->host), k->schedules.n);
 	const uint64_t now = (uint64_t)time(NULL);
 	const struct backup_offsets offsets = {find_offset(state.newest), find_offset(now)};
 	struct job *j;
 
+	if (target && target->child.pid)
+		target = find_target(t, b, true, k->schedules.n);
 	if (!target)
 		return cluster_fail_memory(t->cl);
-	if (target->child.pid || !volumes.n)
+	if (target->child.pid)
 		return 0;
 	state.present = backup_read_contents(t->cl, &k->nodes, &volumes);
 	j = &target->jobs.at[target->jobs.n++];
 	j->schedule = *b;
 	j->newest = state.newest;
-	j->is_due = backup_is_due(&state, now, offsets);
-	j->backs_off = backup_backs_off(&state, now);
+	j->may_run = !target->only_checks && !backup_backs_off(&state, now);
+	j->is_due = j->may_run && backup_is_due(&state, now, offsets);
+	j->is_running = state.runner;
 	return 0;
 }
 
@@ -211,7 +218,7 @@ static void spare_other_volumes(struct cluster *cl, struct tick *k, const struct
 			backup_find_volumes(&j->schedule, &k->volumes);
 
 		FOR_EACH (v, volumes)
-			if (!j->is_due)
+			if (!j->is_due && !j->is_running)
 				backup_give_way(cl, &k->nodes, *v);
 	}
 }
@@ -224,7 +231,7 @@ static int start_targets(struct timer *t, bool is_full)
 	FOR_EACH (b, k.schedules)
 		err = err ?: add_job(t, &k, b);
 	for (struct target *target = t->targets; !err && target; target = target->next) {
-		if (target->child.pid || !target->jobs.n)
+		if (target->child.pid)
 			continue;
 		target->jobs.is_full = is_full;
 		spare_other_volumes(t->cl, &k, &target->jobs);
@@ -235,6 +242,15 @@ static int start_targets(struct timer *t, bool is_full)
 	return err;
 }
 
+static void fail_job(struct job *j, int err, const char *why)
+{
+	if (j->is_due) {
+		j->result.err = err;
+		snprintf(j->result.why, sizeof(j->result.why), "%s", why);
+	}
+	j->has_ended = true;
+}
+
 static void end_hung_check(struct timer *t, struct target *target)
 {
 	bool is_hung = false;
@@ -242,18 +258,14 @@ static void end_hung_check(struct timer *t, struct target *target)
 	FOR_EACH (j, target->jobs) {
 		const int64_t since_ms = j->check_ms;
 
-		is_hung |= !j->is_reported && since_ms && clock_now_ms() - since_ms > CHECK_MS;
+		is_hung |= !j->has_ended && since_ms && clock_now_ms() - since_ms > CHECK_MS;
 	}
 	if (!is_hung)
 		return;
 	process_signal(target->child.pid, SIGKILL);
 	FOR_EACH (j, target->jobs) {
-		if (j->has_ended)
-			continue;
-		j->is_reported = true;
-		if (backup_record_stock(t->cl, &j->schedule,
-					(struct backup_stock){.access = FOLDER_HUNG}))
-			cluster_note(t->cl, "%s", t->cl->why);
+		record_stock(t->cl, j, (struct backup_stock){.access = FOLDER_HUNG});
+		fail_job(j, -ETIMEDOUT, "its folder does not respond: check the file server");
 	}
 	cluster_close(t->cl);
 }
@@ -261,29 +273,23 @@ static void end_hung_check(struct timer *t, struct target *target)
 /* False: it has ended, and all its results are reported. */
 static bool follow_target(struct timer *t, struct target *target)
 {
-	const bool has_crashed =
-		target->child.pid && !child_is_running(&target->child) && target->child.result;
-
+	if (child_is_running(&target->child))
+		end_hung_check(t, target);
 	FOR_EACH (j, target->jobs) {
-		if (has_crashed && j->is_due && !j->has_ended) {
-			j->result = (struct backup_result){-ECHILD,
-							   "its process has failed or was killed"};
-			j->has_ended = true;
-		}
+		if (!target->child.pid && !j->has_ended)
+			fail_job(j, -ECHILD, "its process has failed or was killed");
 		if (j->has_ended && !j->is_reported) {
 			j->is_reported = true;
 			t->user->report(t->user, &j->schedule, &j->result);
 		}
 	}
-	if (target->child.pid)
-		end_hung_check(t, target);
 	return target->child.pid;
 }
 
-static void follow_targets(struct timer *t, bool gives_up)
+static void follow_targets(struct timer *t)
 {
 	for (struct target **at = &t->targets, *target; (target = *at);) {
-		if (follow_target(t, target) && !gives_up) {
+		if (follow_target(t, target)) {
 			at = &target->next;
 			continue;
 		}
@@ -293,23 +299,15 @@ static void follow_targets(struct timer *t, bool gives_up)
 	}
 }
 
-static void signal_targets(const struct timer *t, int signo)
-{
-	for (const struct target *target = t->targets; target; target = target->next)
-		if (target->child.pid)
-			process_signal(target->child.pid, signo);
-}
-
-/* Not child_stop(), because a process may hang in the kernel even after SIGKILL. */
 static void stop_targets(struct timer *t)
 {
 	const int64_t until_ms = clock_now_ms() + STOP_MS;
 
-	signal_targets(t, SIGTERM);
-	for (; t->targets && clock_now_ms() < until_ms; follow_targets(t, false))
-		clock_sleep_ms(50);
-	signal_targets(t, SIGKILL);
-	follow_targets(t, true);
+	for (const struct target *target = t->targets; target; target = target->next)
+		process_signal(target->child.pid, SIGTERM);
+	for (struct target *target = t->targets; target; target = target->next)
+		child_abandon(t->cl, &target->child, until_ms);
+	follow_targets(t);
 }
 
 int backup_run_due(struct backup_timer *user)
@@ -320,7 +318,7 @@ int backup_run_due(struct backup_timer *user)
 	int err = start_targets(&t, user->is_full);
 	const struct failure first = cluster_save_failure(t.cl, err);
 
-	for (follow_targets(&t, false); t.targets; follow_targets(&t, false)) {
+	for (follow_targets(&t); t.targets; follow_targets(&t)) {
 		if (cluster_wait(t.cl, &d) == -EINTR) {
 			stop_targets(&t);
 			return cluster_fail(t.cl, -EINTR, "interrupted");

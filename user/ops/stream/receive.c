@@ -18,6 +18,7 @@
 
 #define NOTE_EVERY_NS NS_S
 #define DRAIN_NS      (5 * NS_S)
+#define FREEING_NS    (5 * NS_S) /* stores may still be freeing the space of a deleted volume */
 
 struct receiver {
 	struct receive *r;
@@ -276,6 +277,8 @@ static int check_space(struct receiver *x, struct op *op)
 	struct xbd_book_receive note = {0};
 	uint64_t bytes = x->r->input_bytes ?: XBD_BLOCK_SIZE; /* a pipe has at least that */
 
+	if (GUARD(RESTORE_TAKES_PROMISE, x->r->layers && !op->v.thin))
+		return 0;
 	if (op->v.nshards && receiving_read(op->cl, &op->nodes, &op->v, &note))
 		return 0;
 	bytes -= min_u64(bytes, note.done - min_u64(note.done, x->header->start));
@@ -361,6 +364,16 @@ int target_receive(struct target *target, struct pipe *pipe)
 	return err;
 }
 
+/* A volume that is not thin takes the space that it was promised, as its clients would. */
+static int await_layer(struct receiver *x)
+{
+	struct target *t = x->target;
+
+	if (t->is_paused && !t->plan.v.thin && loop_now(x->loop) - t->active_ns > FREEING_NS)
+		t->credit = GUARD(RESTORE_TAKES_MARGIN, t->plan.v.size);
+	return await_input(x);
+}
+
 static int write_layer(struct receiver *x)
 {
 	struct stream_run run, piece;
@@ -369,7 +382,7 @@ static int write_layer(struct receiver *x)
 	while (res >= 0 && (!is_complete(x) || x->target->count)) {
 		res = x->target->count + LAYERS_PIECES <= TARGET_WRITES ? parse_next(x, &run) : 0;
 		if (!res && (!is_complete(x) || x->target->count))
-			res = await_input(x);
+			res = await_layer(x);
 		while (res > 0 && layers_take(x->r->layers, &run, &piece))
 			target_write(x->target, &piece);
 	}

@@ -24,6 +24,7 @@
 #include "engine/coordinator/state/limits.h"
 #include "engine/coordinator/state/op.h"
 #include "engine/coordinator/state/replica.h"
+#include "engine/coordinator/state/space.h"
 #include "engine/core/disk_report.h"
 #include "engine/core/lease_list.h"
 #include "engine/core/record.h"
@@ -54,19 +55,6 @@ struct co_flow {
 	uint64_t inflight_bytes; /* of writes it has not acknowledged ... */
 	uint64_t wire_bytes;	 /* ... and that have begun */
 	uint64_t room;		 /* bytes that it has memory for */
-};
-
-/* Free space of a replica, for blocks that hold no data yet. Owner: write/space.c */
-struct co_space {
-	uint64_t free_bytes;	 /* as the store said ... */
-	uint64_t at;		 /* ... when it was asked then; 0 = never */
-	uint64_t counted;	 /* co_writes.new_bytes up to there is certainly counted in it */
-	uint64_t request_number; /* of the last question ... */
-	uint64_t had;		 /* ... when the store had all writes up to this new_bytes */
-	uint64_t reported_at;
-	uint64_t reserve;   /* bytes that background copying must leave; 0 = not reported */
-	uint64_t taken;	    /* ... and has taken since the report */
-	uint64_t paused_at; /* when it last found no room */
 };
 
 /* Asks `ask` which regions changed since a version, marks them on `mark`. Owner: resync/scan.c */
@@ -376,12 +364,6 @@ struct co_pace {
 };
 
 #define CO_CONFIRMED UINT32_MAX
-
-/* Space that the caller can free for writes. Owner: write/space.c */
-struct co_spare {
-	enum { SPARE_NONE, SPARE_OFFERED, SPARE_WANTED } state;
-	uint64_t until; /* writes that lack space wait for it */
-};
 
 struct co {
 	struct co_config cfg;

@@ -213,8 +213,8 @@ static void print_members(const struct etcd_members *all)
 	FOR_EACH (m, *all)
 		OUT_ROW(o, m->name, etcd_member_state(m),
 			*m->client_url ? m->client_url : m->peer_url,
-			m->responds ? SIZE_CELL(m->db_in_use) : "",
-			m->responds ? SIZE_CELL(m->db_size) : "");
+			m->db_size ? SIZE_CELL(m->db_in_use) : "",
+			m->db_size ? SIZE_CELL(m->db_size) : "");
 	out_print_apart(o);
 }
 

@@ -10,12 +10,16 @@
 
 #define LIST_MS 2000u
 
-/* A URL of the settings or of the list of members. It is asked for its status, then for the list.
+/*
+ * A URL of the settings or of the list of members. It is asked for its status, then for the list.
+ * If it denies its status, the list stands in for it, and is first asked for with a leader
+ * required.
  */
 struct target {
 	char url[ETCD_URL_MAX];
 	char why[sizeof(((struct etcd_member *)NULL)->why)];
 	json_t *status, *list;
+	bool denies_status, has_leader, is_learner; /* the last is set only with the first */
 };
 
 struct roll_call {
@@ -73,11 +77,12 @@ static void decode_members(const json_t *reply, struct etcd_members *out)
 static void query_target(struct roll_call *r, struct target *t, const char *method)
 {
 	struct etcd_call call = {.method = method, .request = json_object()};
+	const bool needs_leader = t->denies_status && t->has_leader;
 
 	r->pending += !etcd_send(r->c, t->url, &call,
 				 (struct http_request){.token = r->token,
 						       .slot = (unsigned)(t - r->at),
-						       .without_leader = true});
+						       .without_leader = !needs_leader});
 	json_decref(call.request);
 }
 
@@ -96,11 +101,24 @@ static void add_target(struct roll_call *r, const char *url)
 /* A member that was cut off has an old list. */
 static bool knows_more(const struct target *a, const struct target *b)
 {
-	bool led = get_number(a->status, "leader");
-
-	if (led != !!get_number(b->status, "leader"))
-		return led;
+	if (a->has_leader != b->has_leader)
+		return a->has_leader;
 	return get_number(a->status, "raftIndex") > get_number(b->status, "raftIndex");
+}
+
+static void take_refusal(struct roll_call *r, struct target *t, int err)
+{
+	const char *said = r->c->said;
+
+	snprintf(t->why, sizeof(t->why), "%.159s", said);
+	t->is_learner = t->denies_status && strstr(said, "not supported for learner");
+	if (err == -EACCES && !t->status && !t->denies_status)
+		t->denies_status = t->has_leader = true;
+	else if (t->denies_status && t->has_leader && strstr(said, "no leader"))
+		t->has_leader = false;
+	else
+		return;
+	query_target(r, t, "cluster/member/list");
 }
 
 static void take_reply(struct roll_call *r, int err, const struct http_answer *a)
@@ -114,11 +132,14 @@ static void take_reply(struct roll_call *r, int err, const struct http_answer *a
 	err = etcd_take_reply(r->c, &call, err, a);
 	r->needs_login |= err == -EKEYEXPIRED;
 	if (err) {
-		snprintf(t->why, sizeof(t->why), "%.159s", r->c->said);
+		take_refusal(r, t, err);
 		return;
 	}
-	if (!t->status) {
+	if (t->denies_status) {
+		t->status = json_incref(call.answer);
+	} else if (!t->status) {
 		t->status = call.answer;
+		t->has_leader = get_number(t->status, "leader");
 		query_target(r, t, "cluster/member/list");
 		return;
 	}
@@ -130,14 +151,22 @@ static void take_reply(struct roll_call *r, int err, const struct http_answer *a
 			add_target(r, get_text(url));
 }
 
+/* A learner serves no list, so only its URL identifies it if it denies its status. */
+static bool is_member(const struct target *t, uint64_t cluster_id, const struct etcd_member *m)
+{
+	if (t->is_learner)
+		return m->learner && !strcmp(t->url, m->client_url);
+	return get_header(t->status, "member_id") == m->id &&
+	       get_header(t->status, "cluster_id") == cluster_id;
+}
+
 static void take_state(const struct roll_call *r, uint64_t cluster_id, struct etcd_member *m)
 {
 	snprintf(m->why, sizeof(m->why), m->started ? "no usable URL" : "it has never started");
 	for (unsigned i = 0; i < r->c->urls.n; i++)
 		m->configured |= !strcmp(r->c->urls.at[i], m->client_url);
 	FOR_EACH (t, *r) {
-		if (get_header(t->status, "member_id") != m->id ||
-		    get_header(t->status, "cluster_id") != cluster_id) {
+		if (!is_member(t, cluster_id, m)) {
 			if (!strcmp(t->url, m->client_url))
 				snprintf(m->why, sizeof(m->why), "%s",
 					 t->status ? "another member replies at its URL" : t->why);
@@ -146,7 +175,8 @@ static void take_state(const struct roll_call *r, uint64_t cluster_id, struct et
 		m->responds = m->started = true;
 		m->why[0] = 0;
 		memcpy(m->client_url, t->url, sizeof(t->url));
-		m->has_leader = get_number(t->status, "leader");
+		m->denies_status = t->denies_status;
+		m->has_leader = t->has_leader;
 		m->leader = get_number(t->status, "leader") == m->id;
 		snprintf(m->version, sizeof(m->version), "%s",
 			 get_text(json_object_get(t->status, "version")));
@@ -201,6 +231,10 @@ static int call_roll(struct etcd_client *c, const char *token, unsigned timeout_
 		return text_why(why, why_size, err, "the request was cancelled");
 	if (r.best)
 		return 0;
+	FOR_EACH (t, r)
+		if (t->denies_status && !r.needs_login)
+			return text_why(why, why_size, META_EUNREACHABLE,
+					"etcd at %s does not list its members: %s", t->url, t->why);
 	return text_why(why, why_size, r.needs_login ? -EKEYEXPIRED : META_EUNREACHABLE,
 			"no etcd member responds (%s: %s)", r.at->url, r.at->why);
 }

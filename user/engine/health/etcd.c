@@ -83,6 +83,12 @@ void diagnose_etcd(struct findings *l, struct findings *notes, const struct etcd
 		FINDINGS_ADD(l, ETCD_NO_QUORUM, .n = NUMBER(q.responding), .m = NUMBER(q.voters));
 	FOR_EACH (m, *all)
 		diagnose_member(l, notes, m, q.holds);
+	FOR_EACH (m, *all)
+		if (m->denies_status) {
+			FINDINGS_ADD(notes, ETCD_NOT_CHECKED, .other = "leader and database size",
+				     .reason = "the permission for its status is denied");
+			break;
+		}
 	if (q.holds && !q.spare && q.voters > 1) /* a single member is a choice */
 		FINDINGS_ADD(l, ETCD_NO_SPARE, .n = NUMBER(q.working), .m = NUMBER(q.voters));
 }
@@ -90,7 +96,7 @@ void diagnose_etcd(struct findings *l, struct findings *notes, const struct etcd
 /* NULL omits the key. */
 static json_t *if_known(const struct etcd_member *m, uint64_t n)
 {
-	return m->responds ? json_integer((json_int_t)n) : NULL;
+	return m->responds && !m->denies_status ? json_integer((json_int_t)n) : NULL;
 }
 
 json_t *etcd_members_json(const struct etcd_members *all)

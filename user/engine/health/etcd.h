@@ -22,7 +22,9 @@ struct etcd_member {
 	char why[160];
 	bool connected; /* a member that has a leader reports a connection to it */
 	/* If it responds; client_url then is the URL at which it does. */
-	bool leader, has_leader;
+	bool has_leader;
+	bool denies_status; /* to this user, so the following is unknown */
+	bool leader;
 	char version[32];
 	uint64_t raft_index;	     /* the last entry that it knows to be committed */
 	uint64_t db_size, db_in_use; /* bytes */

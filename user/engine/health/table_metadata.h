@@ -34,6 +34,9 @@
 	  "etcd member {other} does not respond to this host at {address} ({reason}), but is "     \
 	  "connected to its peers",                                                                \
 	  "check the member and the network, if this host should reach it")                        \
+	X(ETCD_NOT_CHECKED, NOTE, "cluster", "etcd's {other} could not be checked: {reason}",      \
+	  "monitor them with \"etcdctl endpoint status\" as etcd's root, or allow xbd's user to "  \
+	  "query them")                                                                            \
 	X(AGENT_NOT_RUNNING, DEGRADED, "host",                                                     \
 	  "its xbd-agent does not run or cannot reach etcd, so it follows no change of the "       \
 	  "cluster",                                                                               \

@@ -29,6 +29,21 @@ void survey_await_etcd(struct survey *s)
 	(void)thread_job_wait(&s->lister, THREAD_JOB_FOREVER);
 }
 
+/* An operator's own etcd may not let its clients list the members, which is no fault. */
+static void retry_members(struct survey *s, struct meta *m)
+{
+	int err = meta_list_members(m, RETRY_MS, &s->etcd);
+
+	if (!err)
+		return;
+	findings_about(&s->notes, "cluster", "metadata", HEALTH_GOOD);
+	if (s->roster.n)
+		survey_check(s, cluster_fail(s->cl, err, "%s", meta_why(m)), "etcd's members");
+	else
+		FINDINGS_ADD(&s->notes, ETCD_NOT_CHECKED, .other = "members",
+			     .reason = meta_why(m));
+}
+
 void survey_etcd(struct survey *s, bool is_served)
 {
 	struct meta *m = s->cl->meta && meta_is_remote(s->cl->meta) ? s->cl->meta : s->server;
@@ -40,11 +55,7 @@ void survey_etcd(struct survey *s, bool is_served)
 	if (is_served != etcd_count_quorum(&s->etcd).holds ||
 	    strcmp(meta_location(m), meta_location(s->server)))
 		(void)meta_list_members(m, MEMBERS_MS, &s->etcd);
-	/* An operator's own etcd may not let its clients list the members. */
-	if (is_served && !s->etcd.n && s->roster.n)
-		survey_check(
-			s,
-			cluster_result(s->cl, meta_list_members(s->cl->meta, RETRY_MS, &s->etcd)),
-			"etcd's members");
+	if (is_served && !s->etcd.n)
+		retry_members(s, m);
 	diagnose_etcd(&s->findings, &s->notes, &s->etcd);
 }

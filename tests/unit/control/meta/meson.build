@@ -20,6 +20,7 @@ test('meta-failed-sync', executable('test_meta_failed_sync', 'test_failed_sync.c
 test('meta-txn', executable('test_meta_txn', 'test_txn.c', include_directories: inc,
     dependencies: [meta, dep_cmocka]), suite: 'unit')
 test('meta-uncertain-etcd', find_program('uncertain_etcd.py'), args: [xbd, xbdd], suite: slow_unit, timeout: 120)
+test('meta-denied-status', find_program('denied_status.py'), args: [xbd, xbdd], suite: 'unit')
 test('meta-revision', executable('test_meta_revision', 'test_revision.c', include_directories: inc,
     dependencies: [meta, dep_cmocka]), suite: 'unit')
 test('meta-unknown-fields', find_program('commands_keep_unknown_fields'), args: [xbd, xbdd], suite: slow_unit,

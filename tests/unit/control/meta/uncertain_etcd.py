@@ -237,4 +237,5 @@ class Outcomes(unittest.TestCase):
         self.assertTrue(watched.wait(30))
 
 
-unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:])

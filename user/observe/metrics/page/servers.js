@@ -98,5 +98,5 @@ export function etcd({status: {etcd: e}}) {
 			: 'etcd has no quorum'),
 		el('div.cards', null, e.members.toSorted((a, b) => compareNames(a.name, b.name)).map(m => el('div.card.member',
 			el('div.split', el('b', m.name || m.id), badge(memberTone(m.state), m.state)),
-			el('div.split.muted', el('span', m.client_url || m.peer_url), m.responds && el('span', bytes(m.db_size))))))];
+			el('div.split.muted', el('span', m.client_url || m.peer_url), m.db_size > 0 && el('span', bytes(m.db_size))))))];
 }

@@ -11,12 +11,19 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "proto/wire.h"
 
 #define XBD_NAME_MAX 63 /* bytes of a node's, volume's or export's name without NUL */
+
+/* Classes of disks are stored as they were typed, but "HDD" is "hdd". */
+static inline bool class_equal(const char *a, const char *b)
+{
+	return !strcasecmp(a, b);
+}
 
 static inline void info_set_name(struct xbd_info *info, const char *name)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <stdlib.h>
 
+#include "control/query/domains.h"
 #include "control/query/view.h"
 #include "cmd/cli.h"
 #include "engine/placement/capacity.h"
@@ -152,7 +153,7 @@ static void add_usable(struct cli *c, const struct cluster_view *w, struct place
 
 	class_copy(chosen, cmd_opt(&c->line, "class") ?: "");
 	for (const struct meta_node *n = w->nodes.node; n < w->nodes.node + w->nodes.n; n++)
-		if (*n->class && !json_object_get(classes, n->class))
+		if (*n->class && domains_number_class(&w->nodes, n->class) == n - w->nodes.node + 1)
 			json_object_set_new(classes, n->class, list_usable(w, n->class, stores));
 	has_several = json_object_size(classes) > 1 && !*chosen;
 	table = OUT_NEW(">REPLICAS", ">USABLE", has_several ? "CLASS" : NULL);

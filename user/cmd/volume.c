@@ -173,15 +173,18 @@ static int list_json(struct cli *c, const struct volume_list *all, const struct 
 
 static int list_text(const struct volume_list *all, const struct copies *copies)
 {
-	bool has_clones = false;
+	bool has_clones = false, has_classes = false;
 	struct xbd_record rec;
 	char date[32];
 	struct out *o;
 
-	FOR_EACH (v, *all)
+	FOR_EACH (v, *all) {
 		has_clones |= meta_is_clone(v);
+		has_classes |= *v->class != 0;
+	}
 	o = OUT_NEW("NAME", ">SIZE", ">REPLICAS", "MODE", ">SHARDS", "CREATED", ">USED",
-		    has_clones ? "ORIGIN" : OUT_HIDDEN, "OWNER", ">CLIENTS", ">IOPS");
+		    has_clones ? "ORIGIN" : OUT_HIDDEN, "OWNER", ">CLIENTS", ">IOPS",
+		    has_classes ? "CLASS" : NULL);
 	FOR_EACH (v, *all) {
 		int64_t used = copies_used_in_all(&copies[v - all->at]) * XBD_BLOCK_SIZE;
 		const struct usage u = find_usage(all, &copies[v - all->at]);
@@ -200,7 +203,7 @@ static int list_text(const struct volume_list *all, const struct copies *copies)
 		OUT_ROW(o, v->name, SIZE_CELL(v->size), NUMBER(v->replicas), rec_mode_text(&rec),
 			NUMBER(v->nshards), date, SIZE_CELL(used), parent,
 			*u.host ? u.host : u.address, u.clients < 0 ? "" : NUMBER(u.clients),
-			u.iops < 0 ? "" : NUMBER(u.iops));
+			u.iops < 0 ? "" : NUMBER(u.iops), v->class);
 	}
 	out_print(o);
 	FOR_EACH (v, *all)

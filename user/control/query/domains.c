@@ -81,7 +81,7 @@ uint32_t domains_number_class(const struct nodes *nodes, const char *class)
 
 	if (!*class)
 		return 0;
-	while (i < nodes->n && strcmp(nodes->node[i].class, class))
+	while (i < nodes->n && !class_equal(nodes->node[i].class, class))
 		i++;
 	return i + 1;
 }

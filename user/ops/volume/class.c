@@ -4,7 +4,8 @@
 #include "base/plural.h"
 #include "control/query/domains.h"
 
-#define PREFERRED "ssd"
+#define PREFERRED   "ssd"
+#define LAST_RESORT "hdd"
 
 static bool takes_data(const struct meta_node *n)
 {
@@ -36,20 +37,53 @@ static bool is_enough(const struct nodes *nodes, const char *class, uint32_t rep
 	       (machines >= replicas || machines == count_apart(nodes, "", node_shares_machine));
 }
 
-/* A cluster whose nodes do not all have a class has not opted in. */
-static const char *find_default(const struct nodes *nodes, uint32_t replicas)
+/* Lower is better. */
+static int rank(const char *class)
 {
-	const struct meta_node *end = nodes->node + nodes->n;
+	if (class_equal(class, PREFERRED))
+		return 0;
+	return !*class || class_equal(class, LAST_RESORT) ? 2 : 1;
+}
 
+/* Drained nodes count here: the volume keeps its class after they return. */
+static void note_fallback(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_volume *v)
+{
+	const struct meta_node *best = NULL;
+	bool has_several = false;
+
+	for (const struct meta_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
+		if (n->witness || !*n->class)
+			continue;
+		has_several |= best && !class_equal(best->class, n->class);
+		if (!best || rank(n->class) < rank(best->class))
+			best = n;
+	}
+	if (has_several && rank(best->class) < rank(v->class))
+		cluster_note(cl,
+			     "volume %s gets %s%s, because too few hosts have a disk of class %s "
+			     "that is not drained; when enough have, run \"xbd volume set %s "
+			     "--class %s\"",
+			     v->name, *v->class ? "the class " : "disks of all classes", v->class,
+			     best->class, v->name, best->class);
+}
+
+/* A cluster whose nodes do not all have a class has not opted in. */
+static void choose_default(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v)
+{
+	const struct meta_node *end = nodes->node + nodes->n, *best = NULL;
+
+	*v->class = 0;
 	for (const struct meta_node *n = nodes->node; n < end; n++)
 		if (takes_data(n) && !*n->class)
-			return "";
-	if (is_enough(nodes, PREFERRED, replicas))
-		return PREFERRED;
+			return;
 	for (const struct meta_node *n = nodes->node; n < end; n++)
-		if (takes_data(n) && is_enough(nodes, n->class, replicas))
-			return n->class;
-	return "";
+		if (takes_data(n) && (!best || rank(n->class) < rank(best->class)) &&
+		    is_enough(nodes, n->class, v->replicas))
+			best = n;
+	if (best)
+		class_copy(v->class, best->class);
+	note_fallback(cl, nodes, v);
 }
 
 /* Nodes that are all of one class imply it. */
@@ -64,7 +98,7 @@ static int follow_nodes(struct cluster *cl, const struct nodes *nodes,
 
 		if (err)
 			return err;
-		common = !common || !strcmp(common, n->class) ? n->class : "";
+		common = !common || class_equal(common, n->class) ? n->class : "";
 	}
 	if (!r->class)
 		class_copy(v->class, common ?: "");
@@ -79,7 +113,7 @@ int class_choose(struct cluster *cl, const struct nodes *nodes, const struct vol
 	if (r->nodes)
 		return follow_nodes(cl, nodes, r, v);
 	if (!r->class && !meta_is_clone(v))
-		class_copy(v->class, find_default(nodes, v->replicas));
+		choose_default(cl, nodes, v);
 	return class_check_room(cl, nodes, v);
 }
 

@@ -3,6 +3,7 @@
 #ifndef XBD_OPS_VOLUME_CLASS_H
 #define XBD_OPS_VOLUME_CLASS_H
 
+#include "base/name.h"
 #include "control/query/nodes.h"
 #include "ops/volume/request.h"
 
@@ -15,7 +16,7 @@ static inline void class_copy(char class[XBD_NAME_MAX + 1], const char *option)
 
 static inline bool class_admits(const char *class, const struct meta_node *n)
 {
-	return !*class || !strcmp(n->class, class);
+	return !*class || class_equal(n->class, class);
 }
 
 /* Sets the class of a new volume, which has its parent's so far. */

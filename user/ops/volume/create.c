@@ -193,7 +193,7 @@ static const char *find_difference(const struct op *op, const struct volume_requ
 		return "min-copies";
 	if (r->witness && strcmp(*v->witness.node ? v->witness.node : WITNESS_DECLINED, r->witness))
 		return "witness";
-	if (r->class && strcmp(*v->class ? v->class : CLASS_NONE, r->class))
+	if (r->class && !class_equal(*v->class ? v->class : CLASS_NONE, r->class))
 		return "class";
 	return r->nodes && !lies_on(op, r->nodes) ? "nodes" : NULL;
 }

@@ -63,7 +63,8 @@ static const char *find_conflict(const struct creation *n)
 	uint64_t bandwidth = (uint64_t)get_number(limits, "bandwidth");
 	uint64_t replicas = n->p.replicas ?: *n->parent.text ? 0 : DEFAULT_REPLICAS;
 
-	if (n->p.class && strcmp(*get_text(v, "class") ? get_text(v, "class") : "none", n->p.class))
+	if (n->p.class &&
+	    !class_equal(*get_text(v, "class") ? get_text(v, "class") : "none", n->p.class))
 		return "class";
 	if (!range_contains(n->request->capacity_range, get_number(v, "size")))
 		return "size";

@@ -204,7 +204,7 @@ sub status ($class, $storeid, $scfg, @) {
     my @class = pass_options($scfg, 'class');
     my $df = query('df', @class);
     my @known = grep { !%chosen || $chosen{ $_->{name} } } $df->{nodes}->@*;
-    @known = grep { $_->{class} eq $class[1] } @known if @class && $class[1] ne 'none';
+    @known = grep { lc $_->{class} eq lc $class[1] } @known if @class && $class[1] ne 'none';
     my @nodes = grep { defined $_->{free} } @known;
     die "no xbd node of storage '$storeid' responds: see \"xbd status\"\n" if !@nodes;
     # The option may name a node that was removed, which xbd would refuse.

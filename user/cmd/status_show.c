@@ -12,11 +12,14 @@ static bool is_same(const struct finding *a, const struct finding *b)
 	       (!a->is_consequence || !strcmp(a->host, b->host));
 }
 
-/* The notes of many nodes differ only in a name or a number. */
+/* The notes of many nodes, and those on the machines of many volumes, differ only in details. */
 static bool is_same_note(const struct finding *a, const struct finding *b)
 {
-	return is_same(a, b) ||
-	       (a->code == b->code && !strcmp(a->kind, "node") && !strcmp(b->kind, "node"));
+	bool is_alike = a->code == FINDING_REPLICAS_SHARE_MACHINE ||
+			a->code == FINDING_REPLICAS_SHARE_DISK ||
+			(!strcmp(a->kind, "node") && !strcmp(b->kind, "node"));
+
+	return is_same(a, b) || (a->code == b->code && is_alike);
 }
 
 /* Whether two findings share a line. */

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/name.h"
+
 enum level { LEVEL_HOST, LEVEL_RACK, LEVEL_ZONE, LEVEL_END };
 
 /* A group, as seen at one level. */
@@ -12,6 +14,7 @@ struct layout {
 	const struct loss_group *group;
 	size_t bearable; /* members that may be lost at once */
 	bool needs_etcd;
+	const char *class; /* that a new replica's node needs; NULL = any */
 	enum level level, fatal_level;
 	const struct loss_site *fatal; /* a member in a domain that has more; NULL = none */
 };
@@ -48,7 +51,9 @@ static bool is_member(const struct layout *y, const struct loss_site *s)
 
 static bool is_eligible(const struct layout *y, const struct loss_site *s)
 {
-	return is_member(y, s) || (s->is_usable && !(y->needs_etcd && s->lacks_etcd));
+	bool has_class = !y->class || s->is_witness || class_equal(s->class ?: "", y->class);
+
+	return is_member(y, s) || (s->is_usable && has_class && !(y->needs_etcd && s->lacks_etcd));
 }
 
 /* Only the lowest level counts: without the means there, the cluster has none above. */
@@ -118,7 +123,7 @@ static const struct loss_site *find_target(const struct layout *y)
 	const struct loss_site *best = NULL;
 
 	FOR_EACH (s, *y->sites)
-		if (!s->is_witness && s->is_usable && !is_member(y, s) &&
+		if (!s->is_witness && is_eligible(y, s) && !is_member(y, s) &&
 		    !is_together(y, s, y->fatal) &&
 		    (!best || count_members(y, s) < count_members(y, best)))
 			best = s;
@@ -151,6 +156,25 @@ static bool find_means(struct layout *y, const struct loss_volume *v, size_t rep
 	return false;
 }
 
+/* If only disks of other classes give the means, any move would be refused. */
+static struct finding *advise_class(struct findings *l, struct layout *y,
+				    const struct loss_volume *v, size_t replicas)
+{
+	struct finding *f;
+
+	y->class = NULL;
+	if (!find_means(y, v, replicas))
+		return NULL;
+	findings_about(l, "volume", v->name, HEALTH_GOOD);
+	f = FINDINGS_ADD(l, VOLUME_NOT_SPREAD, .reason = DOMAIN_TEXT(y));
+	if (f)
+		snprintf(f->remedy, sizeof(f->remedy),
+			 "add a disk of class %s elsewhere, or run \"xbd volume set %s --class "
+			 "none\"",
+			 v->class, v->name);
+	return f;
+}
+
 struct finding *diagnose_shard_loss(struct findings *l, const struct loss_sites *nodes,
 				    const struct loss_group *shard, const struct loss_volume *v)
 {
@@ -164,8 +188,11 @@ struct finding *diagnose_shard_loss(struct findings *l, const struct loss_sites 
 			witness = shard->at[i];
 		else
 			data[replicas++] = shard->at[i];
-	if (replicas < 2 || !find_fatal(&y) || !find_means(&y, v, replicas))
+	if (replicas < 2 || !find_fatal(&y))
 		return NULL;
+	y.class = v->class && *v->class ? v->class : NULL;
+	if (!find_means(&y, v, replicas))
+		return y.class ? advise_class(l, &y, v, replicas) : NULL;
 	findings_about(l, "volume", v->name, HEALTH_GOOD);
 	if (count_room(&y, witness) >= replicas)
 		return advise_move(l, &y, v);

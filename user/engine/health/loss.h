@@ -17,9 +17,10 @@
 /* A node, or a host. */
 struct loss_site {
 	const char *name, *host, *rack, *zone;
-	bool is_witness; /* it votes, but holds no data */
-	bool is_usable;	 /* it could become a member */
-	bool lacks_etcd; /* of a host */
+	const char *class; /* of a node; may be NULL */
+	bool is_witness;   /* it votes, but holds no data */
+	bool is_usable;	   /* it could become a member */
+	bool lacks_etcd;   /* of a host */
 };
 
 struct loss_sites {
@@ -36,6 +37,7 @@ struct loss_group {
 
 struct loss_volume {
 	const char *name;
+	const char *class;  /* NULL or "" = any */
 	bool is_in_sync;    /* that mode cannot go down to two replicas */
 	bool can_rebalance; /* the planner would separate its replicas */
 };

@@ -277,7 +277,7 @@
 	X(REPLICAS_SHARE_MACHINE, NOTE, "volume",                                                  \
 	  "it has replicas of the same shard on nodes {node} and {other}, which are on the same "  \
 	  "machine",                                                                               \
-	  "\"xbd rebalance\" separates them if it can")                                            \
+	  "add a disk on another machine if none has room, and run \"xbd rebalance\"")             \
 	X(REPLICAS_SHARE_DISK, NOTE, "volume",                                                     \
 	  "it has replicas of the same shard on nodes {node} and {other}, which are on one disk",  \
 	  "add a disk if there is no other, and run \"xbd rebalance\"")                            \

@@ -185,6 +185,7 @@ static struct loss_site *list_nodes(const struct survey *s, const struct cluster
 			.host = h ? h->name : s->nodes.node[w->stores[i].host].name,
 			.rack = h && *h->rack ? h->rack : n->rack,
 			.zone = h && *h->zone ? h->zone : n->zone,
+			.class = n->class,
 			.is_witness = n->witness,
 			.is_usable = node_works(live) && !n->drained && (n->witness || has_room) &&
 				     !(h && h->is_leaving)};
@@ -291,7 +292,8 @@ static bool group_shard(const struct survey *s, const struct loss_sites *nodes,
 static enum health check_shards(struct survey *s, const struct loss_sites *nodes,
 				const struct meta_volume *v, const struct balance *b)
 {
-	struct loss_volume volume = {.name = v->name, .is_in_sync = v->mode == XBD_MODE_IN_SYNC};
+	struct loss_volume volume = {
+		.name = v->name, .class = v->class, .is_in_sync = v->mode == XBD_MODE_IN_SYNC};
 	const struct finding *f = NULL;
 	struct loss_group shard;
 

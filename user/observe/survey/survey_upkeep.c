@@ -40,6 +40,24 @@ static void check_step(struct findings *l, const struct cluster_view *w,
 						    .n = NUMBER(step->shards)});
 }
 
+/* Replicas that the planner would separate have a finding of its step. */
+static void check_machines(struct findings *notes, const struct cluster_view *w,
+			   const struct balance *b, const struct meta_volume *v)
+{
+	const struct meta_node *first, *second;
+
+	for (uint32_t i = 0; i < b->nsteps; i++)
+		if (b->steps[i].volume == v && b->steps[i].why == PLACE_REASON_APART)
+			return;
+	if (meta_is_hidden(v) || !domains_find_pair(&w->nodes, v, &first, &second))
+		return;
+	findings_about(notes, "volume", v->name, HEALTH_GOOD);
+	findings_add(notes,
+		     node_shares_disk(first, second) ? FINDING_REPLICAS_SHARE_DISK
+						     : FINDING_REPLICAS_SHARE_MACHINE,
+		     &(struct finding_args){.node = first->name, .other = second->name});
+}
+
 static void check_count(struct findings *l, const struct copies *c)
 {
 	const struct meta_volume *v = c->v;
@@ -168,6 +186,7 @@ void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct 
 		check_step(&s->findings, w, &b->steps[i]);
 	for (size_t i = 0; i < w->nvolumes; i++) {
 		check_count(&s->findings, &w->copies[i]);
+		check_machines(&s->notes, w, b, &w->volumes[i]);
 		check_retention(&s->notes, &w->volumes[i], &w->intents);
 	}
 	for (size_t i = 0; promised && i < w->nodes.n; i++)

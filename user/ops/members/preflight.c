@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/members/preflight.h"
 
+#include <arpa/inet.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <netdb.h>
@@ -24,6 +25,8 @@
 #define UDP_WAIT_MS 2000
 #define HEADERS_MAX 48	 /* IPv6 and UDP */
 #define TLS_HELLO   0x16 /* the first byte of a handshake */
+
+#define VM_NAT_ADDRESS "10.0.2.15" /* of every guest of QEMU's and VirtualBox's default network */
 
 bool preflight_has_etcd(void)
 {
@@ -175,6 +178,43 @@ int preflight_disks(struct site *s, struct newcomer *n, const struct xbd_uuid *c
 	return err;
 }
 
+enum address_kind { ADDRESS_NAT, ADDRESS_PUBLIC, ADDRESS_PRIVATE }; /* the worst first */
+
+static enum address_kind classify_address(const char *text)
+{
+	uint8_t b[sizeof(struct in6_addr)];
+
+	if (!strcmp(text, VM_NAT_ADDRESS))
+		return ADDRESS_NAT;
+	if (inet_pton(AF_INET6, text, b) == 1)
+		return (b[0] & 0xfe) == 0xfc ? ADDRESS_PRIVATE : ADDRESS_PUBLIC;
+	if (inet_pton(AF_INET, text, b) == 1 &&
+	    (b[0] == 10 || (b[0] == 172 && (b[1] & 0xf0) == 16) || (b[0] == 192 && b[1] == 168) ||
+	     (b[0] == 198 && (b[1] & 0xfe) == 18)))
+		return ADDRESS_PRIVATE;
+	return ADDRESS_PUBLIC;
+}
+
+/* One host cannot know which network the others share, so a guess is reported. */
+static void note_choice(struct site *s, const struct inventory *inv,
+			const struct server_address *chosen)
+{
+	static const char *const words[] = {", which is a VM's NAT address",
+					    ", which is no private address", ""};
+	enum address_kind kind = classify_address(chosen->text);
+	char others[CLUSTER_WHY_MAX / 2] = "";
+
+	for (const struct server_address *a = inv->address; a < inv->address + inv->addresses; a++)
+		if (a != chosen)
+			snprintf(others + strlen(others), sizeof(others) - strlen(others), "%s%s",
+				 *others ? ", " : "; this host also has ", a->text);
+	if (*others || kind != ADDRESS_PRIVATE)
+		cluster_note(&s->cl,
+			     "the cluster uses %s%s%s. To choose another, run \"xbd cluster "
+			     "readdress --listen ADDRESS\" before other hosts join",
+			     chosen->text, words[kind], others);
+}
+
 int preflight_choose_address(struct site *s, struct newcomer *n)
 {
 	const struct server_address *best = NULL;
@@ -184,17 +224,22 @@ int preflight_choose_address(struct site *s, struct newcomer *n)
 	inventory_read_cards(&inv, "");
 	inventory_read_addresses(&inv, s->conf.node.listen);
 	for (size_t i = 0; i < inv.addresses; i++) {
+		const struct server_address *a = &inv.address[i];
 		uint64_t speed = 0;
 
-		for (uint32_t k = 0; k < inv.address[i].cards; k++)
-			speed += inv.card[inv.address[i].card[k]].speed;
-		if (!best || speed > best_speed) {
-			best = &inv.address[i];
+		for (uint32_t k = 0; k < a->cards; k++)
+			speed += inv.card[a->card[k]].speed;
+		if (!best || speed > best_speed ||
+		    (speed == best_speed &&
+		     classify_address(a->text) > classify_address(best->text))) {
+			best = a;
 			best_speed = speed;
 		}
 	}
 	if (best)
 		snprintf(n->address, sizeof(n->address), "%.*s", INET6_ADDRSTRLEN - 1, best->text);
+	if (best && !*s->conf.node.listen)
+		note_choice(s, &inv, best);
 	inventory_free(&inv);
 	return *n->address ? 0 : site_fail(s, -EINVAL, "this host has no address: use --listen");
 }

@@ -40,7 +40,7 @@ bool preflight_is_same_disk(const char *a, const char *b);
 /* Where the unit's PATH finds it. */
 bool preflight_has_etcd(void);
 bool preflight_runs_node(struct site *s);
-/* The address that "xbd node join" would choose. */
+/* An address of the fastest NIC; of equally fast ones, preferably a private one. */
 int preflight_choose_address(struct site *s, struct newcomer *n);
 
 /* The cluster's ports, held open for a test. -1 = this host's own daemons use it. */

@@ -6,6 +6,9 @@ endforeach
 test('members-prerequisites', executable('test_members_prerequisites', 'test_prerequisites.c', include_directories: inc,
     link_args: '-Wl,--wrap=program_run,--wrap=loop_init,--wrap=loop_free,--wrap=tree_number',
     dependencies: [members, dep_cmocka]), suite: 'unit')
+test('members-address', executable('test_members_address', 'test_address.c', include_directories: inc,
+    link_args: '-Wl,--wrap=inventory_read_cards,--wrap=inventory_read_addresses',
+    dependencies: [members, dep_cmocka]), suite: 'unit')
 test('members-facts', executable('test_members_facts', 'test_facts.c', include_directories: inc,
     link_args: '-Wl,--wrap=site_write,--wrap=waiting_list', dependencies: [members, dep_cmocka]), suite: 'unit')
 members_upgrade_mocks = []

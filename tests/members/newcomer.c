@@ -197,6 +197,9 @@ int newcomer_run_unit(const char *verb, const char *unit)
 	if (!strcmp(verb, "is-enabled"))
 		return !u->is_enabled;
 	trace("systemctl %s %s", verb, unit);
+	if (!strcmp(unit, "xbd-manager.service") && !strcmp(verb, "enable") &&
+	    !get_unit("xbd-metrics.service")->is_enabled)
+		violation("the manager, which marks a complete join, is not the last unit");
 	if (!strcmp(verb, "enable") || !strcmp(verb, "disable")) {
 		u->is_enabled = !strcmp(verb, "enable");
 		return 0;

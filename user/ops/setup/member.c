@@ -172,10 +172,11 @@ int member_start(struct member_setup *m)
 	err = start_nodes(m);
 	if (err)
 		return err;
-	unit_start_optional(&s->cl, "xbd-manager");
 	unit_start_optional(&s->cl, "xbd-metrics");
 	if (offering_is_expected(s))
 		unit_start_optional(&s->cl, "xbd-volumes");
+	unit_start_optional(&s->cl,
+			    "xbd-manager"); /* last: it shows scripts/deploy a complete join */
 	if (m->n->role == ROLE_CLIENT)
 		return members_await_voters(s);
 	if (!m->n->can_vote)

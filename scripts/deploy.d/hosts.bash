@@ -1,52 +1,44 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash disable=SC2154 # scripts/deploy sets the options
-# The hosts of scripts/deploy: how they are reached, what they report, and their packages.
+# The hosts of scripts/deploy: what they report, and their packages.
 
 CLOCK_SKEW_S=5 # as xbd cluster join allows
+DISKS_MAX=128
 hosts=()
-declare -A disks=() staging=()
+declare -A disks=() lacks_packages=()
 
-# add_host HOST[:DISK,...]
+# add_host [USER@]HOST[:PORT][:DISK,...]
 add_host() {
-	local host=$1 list=''
+	local host=$1 list='' name number=''
 	[[ ! $1 =~ ^(.+):(/.*|witness)$ ]] || host=${BASH_REMATCH[1]} list=${BASH_REMATCH[2]}
-	host=${host//[][]/}
-	[[ $host =~ ^([A-Za-z0-9_.-]+@)?([A-Za-z0-9_][A-Za-z0-9_.-]*|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*)$ ]] ||
-		usage_error "$1: expected HOST or HOST:DISK, with the disk's whole path, such as host1:/dev/nvme0n1"
+	name=$host
+	[[ ! $host =~ ^([^:]+|.*\]):([1-9][0-9]{0,4})$ ]] || name=${BASH_REMATCH[1]} number=${BASH_REMATCH[2]}
+	name=${name//[][]/}
+	[ -n "$number" ] || host=$name
+	[[ $name =~ ^([A-Za-z0-9_.-]+@)?([A-Za-z0-9_][A-Za-z0-9_.-]*|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*)$ &&
+		${number:-0} -lt 65536 ]] ||
+		usage_error "$1: expected HOST[:PORT][:DISK], with the disk's whole path, such as host1:/dev/nvme0n1"
 	[[ $list =~ ^(witness|/[^,[:space:]]+(,/[^,[:space:]]+)*)?$ ]] ||
 		usage_error "$1: expected the whole paths of disks, separated by commas"
 	[[ $list != witness || " ${disks[*]} " != *' witness '* ]] || usage_error "$1: a cluster needs only one witness"
 	if [ -z "${disks[$host]+set}" ]; then
 		hosts+=("$host")
+		set_destination "$host" "$name" "$number"
 	elif [[ -z $list || -z ${disks[$host]} || "$list ${disks[$host]}" = *witness* ]]; then
 		usage_error "$host is named twice"
 	fi
 	disks[$host]+=${disks[$host]:+,}$list
-}
-
-# on HOST COMMAND...: as root. One connection serves all commands, so a password is asked for once.
-on() {
-	local host=$1 words=()
-	[[ $host = *@* ]] || host=root@$host
-	[[ $host = root@* ]] || words=(sudo -n)
-	words+=(env LC_ALL=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin "${@:2}")
-	"${ssh[@]}" -o ConnectTimeout=10 -o ServerAliveInterval=15 -o ControlMaster=auto -o ControlPersist=600 \
-		-o ControlPath="$work/ssh-%C" -- "$host" "$(printf "'%s' " "${words[@]//\'/\'\\\'\'}")"
-}
-
-clean_up_hosts() {
-	local host socket
-	for host in "${!staging[@]}"; do
-		on "$host" rm -rf "${staging[$host]}" </dev/null || true
-	done
-	for socket in "$work"/ssh-*; do
-		[ ! -S "$socket" ] || "${ssh[@]}" -o ControlPath="$socket" -O exit any 2>/dev/null || true
-	done
+	list=${disks[$host]//[^,]/}
+	[ ${#list} -lt $DISKS_MAX ] || usage_error "$host: a host has at most $DISKS_MAX disks"
 }
 
 # fact HOST KEY: the values that inspect.sh has printed.
 fact() {
 	sed -n "s/^$2=//p" "$work/facts-$1"
+}
+
+is_member() {
+	[ -n "$(fact "$1" cluster)" ]
 }
 
 unfit() {
@@ -60,15 +52,15 @@ stop_if_unfit() {
 
 # The time is the host's lead over this machine.
 inspect() {
-	local list=${disks[$1]#witness}
-	# shellcheck disable=SC2086 # paths have no blanks
-	if on "$1" sh -s -- "$network" "$bytes" "$force" ${list//,/ } <"$tree/scripts/deploy.d/inspect.sh" >"$work/facts-$1" &&
+	local list
+	IFS=, read -ra list <<<"${disks[$1]#witness}"
+	if connect "$1" &&
+		on "$1" sh -s -- "$LOCK" "$bytes" "$force" "${list[@]}" <"$tree/scripts/deploy.d/inspect.sh" >"$work/facts-$1" &&
 		[ -n "$(fact "$1" time)" ]; then
 		echo "lead=$(($(fact "$1" time) - EPOCHSECONDS))" >>"$work/facts-$1"
-		[ -z "$(on "$1" true </dev/null)" ] ||
-			echo 'problem=its login prints text, as from .bashrc: let it do so only on a terminal' >>"$work/facts-$1"
 	else
-		echo 'problem=cannot run commands there as root by SSH' >"$work/facts-$1"
+		echo "problem=cannot run commands there by SSH as ${destination[$1]}: it needs root, or sudo without a password" \
+			>"$work/facts-$1"
 	fi
 }
 
@@ -126,7 +118,9 @@ check_hosts() {
 			compare "$host" "$other"
 		done
 		reached+=("$host")
-		[ -z "$(fact "$host" cluster)" ] || members=$((members + 1))
+		! is_member "$host" || members=$((members + 1))
+		[[ ${disks[$host]} != witness || $(fact "$host" role) =~ ^(witness)?$ ]] ||
+			unfit "$host" "it is a member, but no witness: omit \":witness\", or first see \"xbd cluster remove\""
 	done
 	for host in "${reached[@]}"; do
 		check_version "$host" "$members"
@@ -145,23 +139,21 @@ list_packages() {
 	done
 }
 
-# run_apt HOST ARGUMENT...: its output is shown only if it fails.
-run_apt() {
-	on "$1" env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -qy -o DPkg::Lock::Timeout=120 \
-		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "${@:2}" </dev/null >"$work/apt" 2>&1
-}
-
-# install_with HOST OPTION...
-install_with() {
-	local files
+# install_on HOST [--simulate]: only the host deletes its copy, after apt has ended. install.sh arrives last.
+install_on() {
+	# shellcheck disable=SC2016
+	local files script=('dir=$(mktemp -d /run/xbd-deploy.XXXXXX) || exit;'
+		'tar -C "$dir" -xm --no-same-owner && flock --close '"$LOCK"' sh "$dir/install.sh" "$@";'
+		'status=$?; rm -rf "$dir"; exit $status')
 	mapfile -t files < <(list_packages "$1")
-	run_apt "$1" install --no-remove "${@:2}" "${files[@]/#/${staging[$1]}/}"
+	tar -c -C "$(realpath "$packages")" "${files[@]}" -C "$tree/scripts/deploy.d" install.sh |
+		on "$1" sh -c "${script[*]}" sh "${@:2}" >"$work/apt"
 }
 
 # A tree with uncommitted changes has the version of its last commit, so the contents decide.
 is_current() {
 	local file
-	[ "$(fact "$1" version)" = "$version" ] || return 1
+	[[ $(fact "$1" version) = "$version" && -z $(fact "$1" interrupted) ]] || return 1
 	for file in $(list_packages "$1"); do
 		dpkg-deb --info "$packages/$file" md5sums >"$work/sums" 2>/dev/null || true
 		on "$1" dpkg-query --control-show "${file%%_*}" md5sums </dev/null 2>/dev/null | cmp -s - "$work/sums" || return 1
@@ -171,23 +163,18 @@ is_current() {
 check_packages() {
 	local host
 	for host in "${hosts[@]}"; do
-		if ! is_current "$host"; then
-			staging[$host]=$(on "$host" mktemp -d /var/tmp/xbd-deploy.XXXXXX </dev/null)
-			list_packages "$host" | tar -C "$packages" -c -T - | on "$host" tar -C "${staging[$host]}" -x --no-same-owner
-			install_with "$host" --reinstall --simulate ||
-				{ run_apt "$host" update && install_with "$host" --reinstall --simulate; } ||
-				unfit "$host" "apt cannot install the packages: $(tail -n 8 "$work/apt")"
-		fi
+		! is_current "$host" || continue
+		lacks_packages[$host]=1
+		install_on "$host" --simulate || unfit "$host" "cannot copy or install the packages: $(cat "$work/apt")"
 	done
 	stop_if_unfit
 }
 
-# Outdated package lists name files that the mirror no longer has.
 install_packages() {
-	[ -n "${staging[$1]:-}" ] || return 0
+	[ -n "${lacks_packages[$1]:-}" ] || return 0
 	step "$1 installs the packages"
-	install_with "$1" --reinstall || { run_apt "$1" update && install_with "$1" --reinstall; } || {
-		tail -n 20 "$work/apt" >&2
+	install_on "$1" || {
+		cat "$work/apt" >&2
 		return 1
 	}
 }

@@ -1,11 +1,20 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=sh
-# Usage: sh inspect.sh NETWORK FILE-BYTES FORCE DISK...
+# Usage: sh inspect.sh LOCK FILE-BYTES FORCE DISK...
 # Runs on a host of scripts/deploy, which may lack xbd, and changes nothing. Prints KEY=VALUE lines.
-network=$1 bytes=$2 force=$3 address=''
+lock=$1 bytes=$2 force=$3 cluster='' new_files=''
 shift 3
 
 problem() { echo "problem=$*"; }
+
+# The facts must not change after they are read.
+await_earlier_work() {
+	if [ -e "$lock" ] && ! flock --nonblock "$lock" true; then
+		echo "$name is still busy with a step of an earlier run: waiting" >&2
+		flock "$lock" true
+	fi
+	timeout 60 systemctl is-system-running --wait >/dev/null 2>&1
+}
 
 check_system() {
 	[ "$(id -u)" = 0 ] || problem "the login is not root"
@@ -15,23 +24,49 @@ check_system() {
 	[ "$(cat /proc/sys/kernel/io_uring_disabled 2>/dev/null || echo 0)" = 0 ] ||
 		problem "io_uring is restricted: set the sysctl kernel.io_uring_disabled to 0"
 	[ "$name" != localhost ] || problem "it is named localhost: give it a unique name"
-	[ -n "$network" ] || return 0
-	address=$(ip -o address show to "$network" | sed -n '1s/.* inet6\{0,1\} \([^/ ]*\).*/\1/p')
-	[ -n "$address" ] || problem "it has no address in $network"
-	echo "address=$address"
+	echo "$name" | grep -qx '[A-Za-z0-9][A-Za-z0-9_-]\{0,62\}' ||
+		problem "its host name \"$name\" is not valid: use up to 63 letters, digits, dashes and underscores"
 }
 
-# An interrupted join is repeated. It enables the agent before its nodes, and the manager after them.
+list_addresses() {
+	ip -o address show scope global -tentative -temporary | while read -r _ device _ address _; do
+		mtu=$(ip -o link show dev "$device" up | sed -n 's/.* mtu \([0-9]*\) .*/\1/p')
+		case $address in
+		*/*) ;;
+		*:*) address=$address/128 ;; # it has a peer
+		*) address=$address/32 ;;
+		esac
+		[ -z "$mtu" ] || echo "address=$address $device $mtu"
+	done
+	echo "$SSH_CONNECTION" | awk '{ sub(/^::ffff:/, "", $3); print "reached=" $3 }'
+}
+
+# tabulate KEY...: of JSON on standard input, a line for each entry of its list.
+tabulate() {
+	awk -F '"' -v keys="$*" '/^      "/ { value[$2] = $4 }
+		/^    }/ { n = split(keys, key, " "); for (i = 1; i <= n; i++) printf "%s%s", value[key[i]], i < n ? " " : "\n" }'
+}
+
+# A join enables the agent before its nodes, and starts the manager last.
+has_joined() {
+	case $(systemctl is-enabled xbd-manager 2>/dev/null) in
+	masked*) ;;
+	enabled) [ "$(systemctl show --value --property=InactiveExitTimestampMonotonic xbd-manager)" != 0 ] ;;
+	*) false ;;
+	esac
+}
+
 check_membership() {
 	if systemctl --quiet is-enabled xbd-agent 2>/dev/null; then
 		roster=$(xbd cluster list --json 2>/dev/null </dev/null)
 		cluster=$(echo "$roster" | sed -n 's/^  "uuid": "\([^"]*\)".*/\1/p')
 		[ -n "$cluster" ] || problem "its cluster does not respond: run \"xbd cluster list\" there"
 		echo "cluster=$cluster"
-		echo "$roster" | sed -n 's/^      "name": "\([^"]*\)".*/member=\1/p'
-		[ -z "$cluster" ] || [ -z "$address" ] || echo "$roster" | grep -qF "\"$address\"" ||
-			problem "its cluster does not use $network: see \"xbd cluster readdress\", or omit --network"
-		systemctl --quiet is-enabled xbd-manager 2>/dev/null || echo unfinished=1
+		echo "$roster" | tabulate name address role | while read -r member address role; do
+			echo "member=$member"
+			[ -z "$(ip -o address show to "$address")" ] || printf 'listen=%s\nrole=%s\n' "$address" "$role"
+		done
+		has_joined || echo unfinished=1
 	elif [ -d /etc/xbd/cluster ]; then
 		echo unfinished=1
 	elif [ -e /etc/xbd/key ]; then
@@ -39,15 +74,38 @@ check_membership() {
 	fi
 }
 
+# check_space FILE: with the other new files of its file system.
+check_space() {
+	if ! space=$(df --output=avail,target -B1 "$(dirname "$1")" 2>/dev/null); then
+		problem "the directory of $1 does not exist"
+		return
+	fi
+	[ -w "$(dirname "$1")" ] || problem "the directory of $1 is read-only"
+	read -r free mount <<-END
+		$(echo "$space" | tail -n 1)
+	END
+	new_files=$(printf '%s\n' "$new_files" "$mount")
+	[ $((free / bytes)) -ge "$(echo "$new_files" | grep -cxF "$mount")" ] || problem "$mount has too little space for $1"
+}
+
 check_new_file() {
 	case $1 in
 	/dev/*) problem "there is no $1; \"lsblk\" lists the disks" ;;
-	*) if [ -z "$bytes" ]; then
-		problem "$1 does not exist; --size creates a file"
-	elif ! free=$(df --output=avail -B1 "$(dirname "$1")" 2>/dev/null) || [ "${free##*[!0-9]}" -lt "$bytes" ]; then
-		problem "the directory of $1 is missing, or has too little space"
-	fi ;;
+	*) if [ -z "$bytes" ]; then problem "$1 does not exist; --size creates a file"; else check_space "$1"; fi ;;
 	esac
+}
+
+# A store is set up when its node is registered. Bytes 8 to 15 of the superblock are the start of its UUID.
+check_store() {
+	echo "store=$1"
+	[ -n "$cluster" ] || return 0
+	if [ -z "${nodes+set}" ]; then
+		nodes=$(xbd node list --json 2>/dev/null </dev/null) ||
+			problem "it cannot read the cluster's metadata: see \"xbd status\" there"
+		nodes=$(echo "$nodes" | tabulate store name | sed 's/-//; s/-//')
+	fi
+	node=$(echo "$nodes" | sed -n "s/^$(od -An -tx1 -j8 -N8 "$1" | tr -d ' ')[^ ]* //p")
+	[ ! -e "/etc/xbd/node/$node.conf" ] || echo "node=$1"
 }
 
 # It or one of its partitions is mounted, or is part of another device.
@@ -74,26 +132,33 @@ check_disk() {
 		check_new_file "$1"
 	elif [ ! -b "$1" ] && [ ! -f "$1" ]; then
 		problem "$1 is neither a block device nor a file"
+	elif [ ! -w "$1" ] || [ "$(blockdev --getro "$1" 2>/dev/null)" = 1 ]; then
+		problem "$1 is read-only"
 	elif [ "$(head -c 4 "$1" | tr -d '\0')" = XBS1 ]; then
-		echo "store=$1"
+		check_store "$1"
 	elif is_in_use "$1"; then
 		problem "$1 is mounted or in use"
 	elif [ "$(measure "$1")" -lt $((128 << 20)) ] && { [ -b "$1" ] || [ -z "$bytes" ]; }; then
 		problem "$1 is too small: a store needs at least 128MiB"
 	else
 		check_content "$1"
+		[ -z "$found" ] || [ "$(measure "$1")" -ge $((128 << 20)) ] ||
+			problem "$1 is too small: a store needs at least 128MiB"
 	fi
 }
 
 name=$(uname -n | cut -d . -f 1)
+await_earlier_work
 check_system
+list_addresses
 check_membership
 for disk; do
 	check_disk "$disk"
 done
 [ -z "$(for disk; do realpath -m "$disk"; done | sort | uniq -d)" ] || problem "a disk is named twice"
-dpkg-query -W -f '${db:Status-Status} ${Package}\n' 'xbd*' 'libxbd*' 2>/dev/null | sed -n 's/^installed /package=/p'
-dpkg-query -W -f '${db:Status-Status} ${Version}\n' xbd 2>/dev/null | sed -n 's/^installed /version=/p'
+dpkg-query -W -f '${db:Status-Abbrev}${Package}\n' 'xbd*' 'libxbd*' 2>/dev/null | sed -n 's/^.[^nc]./package=/p'
+dpkg-query -W -f '${db:Status-Abbrev}${Version}\n' xbd 2>/dev/null | sed -n 's/^.[^nc]./version=/p'
+[ -z "$(ls /var/lib/dpkg/updates)$(dpkg-query -W -f '${db:Status-Abbrev}\n' | grep -v '^.[inc] $')" ] || echo interrupted=1
 # shellcheck source=/dev/null
 echo "system=$(. /etc/os-release && echo "${ID:-} ${VERSION_ID:-}")"
 echo "architecture=$(dpkg --print-architecture)"

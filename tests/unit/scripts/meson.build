@@ -3,6 +3,8 @@ test('scripts-tidy_skips_moved_files', find_program('tidy_skips_moved_files.py')
 test('scripts-shellcheck_follows_changes', find_program('shellcheck_follows_changes.py'), suite: ['unit', 'scripts'])
 test('scripts-bench_builds_commits_apart', find_program('bench_builds_commits_apart.sh'), suite: ['unit', 'scripts'])
 test('scripts-bench_finds_slower_offloads', find_program('bench_finds_slower_offloads.py'), suite: ['unit', 'scripts'])
+test('scripts-deploy_plans_before_it_acts', find_program('deploy_plans_before_it_acts.sh'), suite: ['unit', 'scripts'],
+    timeout: 120)
 test('lint-docs', find_program(meson.project_source_root() / 'scripts/lint-docs'),
     args: [meson.project_build_root()], depends: xbd, suite: ['unit', 'scripts'], timeout: 120)
 test('scripts-lint_finds_false_documents', find_program('lint_finds_false_documents.sh'),

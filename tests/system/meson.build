@@ -60,6 +60,7 @@ system_tests = [
     ['full', 300, ['packages'], 'machines_come_back_after_a_power_cut'],
     ['default', 300, ['packages'], 'three_servers_become_a_cluster'],
     ['default', 900, ['packages'], 'one_command_deploys_a_cluster'],
+    ['full', 2500, ['packages'], 'an_interrupted_deploy_is_repeated'],
     ['full', 1600, ['packages', 'releases'], 'one_command_upgrades_a_cluster_of_f5114b38',
         'one_command_deploys_a_cluster', ['f5114b38']],
     ['full', 1600, ['packages', 'releases'], 'one_command_upgrades_a_cluster_of_da805d84',

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""Root trusts no file or lock of another user: see "Root and the other users" in user/doc/security.md."""
+"""Root trusts no file or lock of another user: see "Root and the other users" in xbd(7)."""
 import re
 from collections.abc import Iterator
 

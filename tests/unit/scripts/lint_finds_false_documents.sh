@@ -14,6 +14,7 @@ trap 'rm -rf "$dir"' EXIT
         --retain 1
 END
 	seq 250
+	seq -s ' ' 25000
 } >"$dir/user/doc/false.md"
 printf '"see \\"Absent "\n\t"part\\" in xbd(%s)"\n' 7 >"$dir/user/false.c"
 if "$dir/scripts/lint-docs" "$1" >"$dir/findings"; then
@@ -27,3 +28,7 @@ for text in absent.md backup.md#absent user/absent 'xbd absent' 'xbd volume abse
 		exit 1
 	}
 done
+grep -q '/README\.md:.* the guides have [0-9]* words' "$dir/findings" || {
+	echo "FAIL: no finding about the length of the guides"
+	exit 1
+}

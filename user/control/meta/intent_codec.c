@@ -40,10 +40,16 @@ static void store_pins(const struct intent_pins *p, struct stored *s)
 
 static void store_runs(const struct intent_runs *r, struct stored *s)
 {
+	const int len = snprintf(s->target, sizeof(s->target), "%" PRIu64 " %" PRIu64, r->started,
+				 r->failures);
+
 	s->number = r->newest;
-	snprintf(s->target, sizeof(s->target), "%" PRIu64 " %" PRIu64 " %u %u %u %u %u", r->started,
-		 r->failures, r->contents.members, r->contents.keys, r->stock.damaged,
-		 r->stock.is_broken, r->stock.access);
+	/* Versions up to 0.1.5 neither read nor write these. */
+	if (r->contents.members || r->contents.keys || r->stock.damaged || r->stock.is_broken ||
+	    r->stock.access)
+		snprintf(s->target + len, sizeof(s->target) - (size_t)len, " %u %u %u %u %u",
+			 r->contents.members, r->contents.keys, r->stock.damaged,
+			 r->stock.is_broken, r->stock.access);
 	COPY_TEXT(s->text, r->why);
 }
 

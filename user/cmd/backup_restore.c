@@ -247,25 +247,31 @@ static void restore_group(struct plan *p, struct restores group, json_t *list)
 	}
 }
 
-int cmd_backup_restore(struct cli *c)
+static int restore_all(struct plan *p)
 {
-	AUTO(plan) p = {.c = c, .only = cmd_opt(&c->line, "only")};
 	json_auto_t *list = json_array();
-	int status = read_folders(&p) ?: plan_targets(&p);
+	struct cli *c = p->c;
 
-	if (status)
-		return status;
-	list_restores(&p, list);
+	list_restores(p, list);
 	process_catch_stop();
-	backup_hold_all(&c->cluster, &p.restores);
-	for (size_t i = 0; i < p.restores.n;) {
-		struct restores group = {&p.restores.at[i]};
+	backup_hold_all(&c->cluster, &p->restores);
+	for (size_t i = 0; i < p->restores.n;) {
+		struct restores group = {&p->restores.at[i]};
 
 		if (process_is_stopping())
-			return p.status ?: cli_error(c, -EINTR, "interrupted");
-		for (; i < p.restores.n && p.restores.at[i].backup == group.at->backup; i++)
+			return p->status ?: cli_error(c, -EINTR, "interrupted");
+		for (; i < p->restores.n && p->restores.at[i].backup == group.at->backup; i++)
 			group.n++;
-		restore_group(&p, group, list);
+		restore_group(p, group, list);
 	}
-	return p.status ?: cli_pack(c, "{s:O}", "volumes", list);
+	return p->status ?: cli_pack(c, "{s:O}", "volumes", list);
+}
+
+int cmd_backup_restore(struct cli *c)
+{
+	struct plan p = {.c = c, .only = cmd_opt(&c->line, "only")};
+	int status = read_folders(&p) ?: plan_targets(&p) ?: restore_all(&p);
+
+	plan_free(&p);
+	return status;
 }

@@ -27,11 +27,6 @@ struct chain {
 	struct xbd_book_keys keys[KEYS_MAX];
 };
 
-static void chain_free(struct chain *c)
-{
-	free(c->headers);
-}
-
 /* The volume's name, which may be cut, its digest, and a random part. */
 static int name_temporary(struct cluster *cl, struct restore *r)
 {
@@ -292,9 +287,10 @@ static int explain_damage(struct cluster *cl, const struct chain *c, int err)
 static int fill_volume(struct cluster *cl, struct restores *all, struct restore *r,
 		       bool *is_damaged)
 {
-	AUTO(chain) c = {.all = all, .r = r};
+	struct chain c = {.all = all, .r = r};
 	int err = read_chain(cl, &c) ?: receive_chain(cl, &c);
 
+	free(c.headers);
 	*is_damaged = c.layers.is_damaged;
 	if (*is_damaged)
 		return explain_damage(cl, &c, err);

@@ -39,6 +39,7 @@ static bool has_later_backup(const struct folder *f)
 {
 	AUTO(folder) now = {.cl = f->cl};
 
+	XBD_ASSERT(f->series.at && f->series.n);
 	memcpy(now.path, f->path, sizeof(now.path));
 	return !folder_read(&now) && now.series.n &&
 	       strcmp(now.series.at[now.series.n - 1].name, f->series.at[f->series.n - 1].name) > 0;

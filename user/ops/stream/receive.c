@@ -399,6 +399,7 @@ static int receive_layer(struct receiver *x)
 		return fd;
 	x->pipe = pipe_open(x->loop, fd, false);
 	err = stream_init(s) || !x->pipe ? cluster_fail_memory(x->t->cl) : read_header(x);
+	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): both are the bytes of a file */
 	if (!err && memcmp(&s->header, &l->at[l->current], sizeof(s->header)))
 		err = cluster_fail(x->t->cl, -XBD_ESTALE, "its file was replaced meanwhile");
 	err = err ?: write_layer(x);

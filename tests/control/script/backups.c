@@ -63,6 +63,8 @@ const char *play_nas(struct statement *s)
 		nas.is_full = true;
 	else if (!strcmp(verb, "garbles"))
 		nas.garbles = true;
+	else if (!strcmp(verb, "fails"))
+		nas.failing = s->rest;
 	else if (!strcmp(verb, "read-only"))
 		nas.read_only |= 1u << s->host;
 	else if (!strcmp(verb, "directory") || !strcmp(verb, "file"))

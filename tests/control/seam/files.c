@@ -85,6 +85,8 @@ REPLACE(int, open64, const char *path, int flags, ...)
 				 : file_create(path, S_IFCHR);
 	struct descriptor *d;
 
+	if (nas_check_step(flags & O_CREAT ? "create" : "open", path))
+		return -1;
 	if (nas_has(path) && !f && (flags & O_CREAT ? nas_check_change(path) : fail_with(ENOENT)))
 		return -1;
 	if (f ? flags & O_EXCL : !(flags & (O_CREAT | O_DIRECTORY)))
@@ -178,6 +180,13 @@ REPLACE(ssize_t, pread64, int fd, void *bytes, size_t len, off64_t at)
 	return read(fd, bytes, len);
 }
 
+REPLACE(int, fsync, int fd)
+{
+	const struct descriptor *d = descriptor_find(fd);
+
+	return d && d->kind == FD_FILE ? nas_check_step("sync", d->file->path) : 0;
+}
+
 static int describe(const struct file *f, struct stat64 *st)
 {
 	if (!f)
@@ -197,6 +206,8 @@ REPLACE(int, scandir64, const char *dir, struct dirent64 ***out,
 	size_t len = strlen(dir) - (strrchr(dir, '/')[1] == 0), n = 0;
 	const struct file *own = look_up("list", dir);
 
+	if (nas_check_step("list", dir))
+		return -1;
 	if (nas_has(dir) && (!own || own->type != S_IFDIR))
 		return fail_with(own ? ENOTDIR : ENOENT);
 	for (struct file *f = nas_has(dir) ? *nas_list(dir) : world.machine[self->machine].files; f;
@@ -262,7 +273,7 @@ STUB(int, remove, unlink(path), const char *path)
 STUB(int, mkdirat, !file_create(resolve(dir, path), S_IFDIR), int dir, const char *path,
      mode_t mode)
 STUB(int, mkdir, make_directory(path), const char *path, mode_t mode)
-STUB(int, rmdir, fail_with(ENOTEMPTY), const char *path)
+STUB(int, rmdir, fail_with(file_find(path) ? ENOTEMPTY : ENOENT), const char *path)
 STUB(int, ftruncate64, 0, int fd, off64_t len)
 STUB(int, access, look_up("open", path) ? 0 : fail_with(ENOENT), const char *path, int mode)
 STUB(int, stat64, describe(look_up("open", path), st), const char *path, struct stat64 *st)
@@ -278,6 +289,5 @@ STUB(void, globfree64, free(found->gl_pathv), glob64_t *found)
 STUB(int, fchmod, 0, int fd, mode_t mode)
 STUB(int, fchown, 0, int fd, uid_t user, gid_t group)
 STUB(int, fchmodat, 0, int dir, const char *path, mode_t mode, int flags)
-STUB(int, fsync, 0, int fd)
 STUB(void, stdout_begin, (void)0, void)
 STUB(bool, stdout_is_shared_with, false, int fd)

@@ -4,6 +4,7 @@
  * the files of a machine, theirs need their directories, and each access is a step.
  */
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/stat.h>
 
 #include "seam.h"
@@ -71,6 +72,14 @@ int nas_check_change(const char *path)
 	return has_faults(path) && nas.read_only >> self->machine & 1 ? fail_with(EROFS) : 0;
 }
 
+int nas_check_step(const char *verb, const char *path)
+{
+	if (!nas.failing || !has_faults(path) ||
+	    fnmatch(nas.failing, format("%s %s", verb, path), FNM_PATHNAME))
+		return 0;
+	return fail_with(EIO);
+}
+
 uint64_t nas_now(void)
 {
 	return world.now + world.machine[NODES_MAX].wall_ns;
@@ -99,7 +108,7 @@ int nas_rename(const char *from, const char *to)
 	old = file_find(to);
 	if (!file_find(from))
 		return fail_with(ENOENT);
-	if (nas_check_change(to))
+	if (nas_check_change(to) || nas_check_step("rename", from))
 		return -1;
 	if (old && old->type == S_IFDIR)
 		return fail_with(ENOTEMPTY);
@@ -153,7 +162,7 @@ REPLACE(void, foreign_remove_tree, const char *path)
 		const char *name = f->path;
 
 		nas_access("remove", name);
-		if (nas_check_change(name))
+		if (nas_check_change(name) || nas_check_step("remove", name))
 			return;
 		nas_remove(name);
 	}

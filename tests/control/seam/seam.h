@@ -242,7 +242,8 @@ extern struct nas {
 	uint64_t hung_until;
 	unsigned read_only; /* machines (bits) */
 	bool is_absent, is_full;
-	bool garbles; /* the next large file that is written */
+	bool garbles;	     /* the next large file that is written */
+	const char *failing; /* a pattern of steps */
 } nas;
 
 bool nas_has(const char *path);
@@ -252,6 +253,8 @@ uint64_t nas_ready_at(const char *path);
 void nas_access(const char *verb, const char *path);
 /* These return as system calls do. */
 int nas_check_change(const char *path);
+/* -1 with EIO if this step is set to fail. */
+int nas_check_step(const char *verb, const char *path);
 ssize_t nas_write(struct file *f, const void *bytes, size_t len);
 int nas_rename(const char *from, const char *to);
 /* Both with all that is below. */

@@ -177,7 +177,7 @@ int folder_find(struct folder *f, const char *path)
 	memcpy(f->path, real, strlen(real) + 1);
 	err = folder_read(f);
 	FOR_EACH (b, f->series)
-		if (names_backup && !strcmp(b->name, last + 1))
+		if (!strcmp(b->name, last + 1))
 			f->named = b;
 	if (!err && (names_backup ? f->named != NULL : f->series.n != 0))
 		return 0;

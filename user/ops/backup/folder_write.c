@@ -94,12 +94,8 @@ int folder_commit(const struct folder *f, const struct backup *b)
 /* File servers add directories of their own, such as @eaDir. */
 static int remove_directory(const struct folder *f, const char *path)
 {
-	struct stat st;
-
 	foreign_remove_tree(path);
-	if (lstat(path, &st) && errno == ENOENT)
-		return 0;
-	return rmdir(path) ? folder_fail(f, "delete", path) : 0;
+	return rmdir(path) && errno != ENOENT ? folder_fail(f, "delete", path) : 0;
 }
 
 /* A hold may have arrived just before the rename. */

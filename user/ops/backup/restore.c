@@ -263,8 +263,6 @@ static int receive_chain(struct cluster *cl, struct chain *c)
 	cluster_close(cl); /* the folder may have blocked for longer than a lease of locks lasts */
 	err = stream_receive(&x);
 	cluster_close(cl); /* the receive may have left a read-only copy of the metadata */
-	if (err == -XBD_ENOTFOUND)
-		return cluster_fail(cl, err, "another restore or command has deleted %s", volume);
 	return err;
 }
 

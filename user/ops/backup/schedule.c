@@ -170,7 +170,7 @@ static int add_volume(struct edit *e, struct meta_backup *b, const struct meta_v
 		return cluster_fail(e->cl, -E2BIG, "a group can have at most %u volumes",
 				    XBD_GROUP_MAX);
 	b->at[b->n++] = v->uuid;
-	if (!mirror_read(e->cl, v, &m) && m.magic && xbd_mirror_is_copy(&m))
+	if (!mirror_read(e->cl, v, &m) && xbd_mirror_is_copy(&m))
 		return cluster_fail(
 			e->cl, -EMEDIUMTYPE,
 			"volume %s is the copy of a mirror: back it up at the primary site",

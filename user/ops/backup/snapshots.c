@@ -110,14 +110,15 @@ static bool is_short(const struct node_live *live)
 }
 
 /* Within the size of a volume that is not thin, its snapshots take no other volume's space. */
-static bool takes_shared_space(const struct copies *c, const char *node)
+static bool takes_scarce_space(const struct copies *c, const struct nodes *nodes)
 {
 	FOR_ALL_MEMBERS (c->v, i, k) {
+		const struct meta_node *n = nodes_find(nodes, node_in(c->v, i, k));
 		const struct copy *copy = &c->of[i][k];
 		const uint64_t promised = c->v->thin ? 0 : meta_shard_blocks(c->v, i);
 
-		if (copy->kept && copy->used + copy->kept > promised &&
-		    !strcmp(node_in(c->v, i, k), node))
+		if (n && copy->kept && copy->used + copy->kept > promised &&
+		    is_short(&nodes->live[n - nodes->node]))
 			return true;
 	}
 	return false;
@@ -127,16 +128,12 @@ static bool holds_scarce_space(struct cluster *cl, const struct nodes *nodes,
 			       const struct meta_volume *v)
 {
 	AUTO(copies) c = {0};
+	bool is_any_short = false;
 
-	for (size_t i = 0; i < nodes->n; i++) {
-		if (!is_short(&nodes->live[i]) || !node_count_shards(nodes->node[i].name, v, 1))
-			continue;
-		if (!c.of && (copies_ask(&c, cl, nodes, v) || cuts_survey_all(&c, 1, cl, nodes)))
-			return false;
-		if (takes_shared_space(&c, nodes->node[i].name))
-			return true;
-	}
-	return false;
+	for (size_t i = 0; i < nodes->n; i++)
+		is_any_short |= is_short(&nodes->live[i]);
+	return is_any_short && !copies_ask(&c, cl, nodes, v) &&
+	       !cuts_survey_all(&c, 1, cl, nodes) && takes_scarce_space(&c, nodes);
 }
 
 void backup_give_way(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)

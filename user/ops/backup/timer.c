@@ -94,7 +94,8 @@ static int run_jobs(struct cluster *cl, const void *arg)
 	return 0;
 }
 
-/* By the table of mounts, as a question to the file system could block. */
+/* By the table of mounts, as a question to the file system could block. The last match is on top.
+ */
 static void find_mount(const char *folder, char mount[META_FOLDER_MAX])
 {
 	FILE *table = fopen("/proc/self/mounts", "re");
@@ -106,8 +107,7 @@ static void find_mount(const char *folder, char mount[META_FOLDER_MAX])
 	while (getmntent_r(table, &m, line, sizeof(line))) {
 		const size_t len = strlen(m.mnt_dir);
 
-		if (len > strlen(mount) && !strncmp(folder, m.mnt_dir, len) &&
-		    (!folder[len] || folder[len] == '/'))
+		if (!strncmp(folder, m.mnt_dir, len) && (!folder[len] || folder[len] == '/'))
 			memcpy(mount, m.mnt_dir, len + 1);
 	}
 	fclose(table);

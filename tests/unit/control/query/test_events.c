@@ -39,7 +39,7 @@ static int teardown(void **state)
 
 static void append(const char *state)
 {
-	json_auto_t *event = event_make(&conf, "health", "a\nb\xff");
+	json_auto_t *event = event_make(&conf, "health", "a\nb\xff\xc3\xa9");
 
 	json_object_set_new(event, "state", json_string(state));
 	assert_int_equal(event_append(&cl, event), 0);
@@ -55,7 +55,7 @@ static void expect_events(unsigned limit, json_int_t first, json_int_t last)
 		const json_t *event = json_array_get(all, (size_t)i);
 
 		assert_int_equal(json_integer_value(json_object_get(event, "number")), first + i);
-		assert_string_equal(json_string_value(json_object_get(event, "text")), "a?b?");
+		assert_string_equal(json_string_value(json_object_get(event, "text")), "a?b???");
 	}
 }
 

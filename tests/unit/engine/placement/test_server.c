@@ -377,6 +377,51 @@ static void test_a_single_store_is_steered_to_one_of_many_queues(void **state)
 	assert_int_equal(plan.seat[0].notes, 0);
 }
 
+static void test_no_two_stores_get_one_name(void **state)
+{
+	build(2, 16, 16, 1);
+	server.knowns = 1;
+	known[0] = (struct server_seat){.name = "s1-1", .store = disk[0].store, .port = 7117};
+	make_plan();
+	assert_string_equal(plan.seat[0].name, "s1-1");
+	assert_string_equal(plan.seat[1].name, "s1-2");
+}
+
+static void test_a_copy_of_a_disk_does_not_displace_the_first(void **state)
+{
+	build(1, 16, 16, 1);
+	apply();
+	plug_in(1, 1, -1);
+	server.disks = 2;
+	make_plan();
+	assert_int_equal(plan.seats, 1);
+	assert_int_equal(plan.seat[0].disk, 0);
+}
+
+static void test_the_further_address_of_a_store_goes_to_no_other(void **state)
+{
+	build(2, 16, 16, 2);
+	address[1].further = true;
+	for (card[1].speed = card[0].speed; card[1].speed <= 2 * card[0].speed;
+	     card[1].speed *= 2) {
+		make_plan();
+		assert_string_equal(plan.seat[1].address, address[0].text);
+	}
+}
+
+static void test_an_address_that_is_away_is_kept_on_request(void **state)
+{
+	build(1, 16, 16, 1);
+	apply();
+	snprintf(address[0].text, sizeof(address[0].text), "10.9.9.9");
+	server.keep = true;
+	make_plan();
+	assert_string_equal(plan.seat[0].address, "10.0.0.1");
+	server.keep = false;
+	make_plan();
+	assert_string_equal(plan.seat[0].address, "10.9.9.9");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -399,6 +444,10 @@ int main(void)
 		cmocka_unit_test(test_a_disk_that_is_moved_keeps_its_own),
 		cmocka_unit_test(test_fewer_queues_than_before_move_only_who_has_to),
 		cmocka_unit_test(test_what_the_settings_say_is_respected),
+		cmocka_unit_test(test_no_two_stores_get_one_name),
+		cmocka_unit_test(test_a_copy_of_a_disk_does_not_displace_the_first),
+		cmocka_unit_test(test_the_further_address_of_a_store_goes_to_no_other),
+		cmocka_unit_test(test_an_address_that_is_away_is_kept_on_request),
 		cmocka_unit_test(test_too_many_stores_are_refused),
 		cmocka_unit_test(test_a_single_store_is_steered_to_one_of_many_queues),
 	};

@@ -215,9 +215,20 @@ static void put_text(struct meta *m, const char *key)
 	assert_int_equal(meta_put(m, key, strdup("{}"), &version), 0);
 }
 
+static void delete_text(struct meta *m, const char *key)
+{
+	uint64_t version;
+	char *old;
+
+	assert_int_equal(meta_get_optional(m, key, &old, &version), 0);
+	free(old);
+	assert_int_equal(meta_delete(m, key, version), 0);
+}
+
 static void a_focus_hides_other_volumes(void **state)
 {
 	static const char *const others[] = {"volume/fa", "volume/fc", "volume/fd-1", "relay/fc"};
+	static const char *const own[] = {"volume/fd", "relay/fb", "node/.f", "volume/fe"};
 	struct meta *m = open_at(conf.meta), *other = open_at(conf.meta);
 	json_auto_t *names = json_pack("{s:n, s:n}", "fb", "fd");
 
@@ -236,6 +247,11 @@ static void a_focus_hides_other_volumes(void **state)
 	assert_true(meta_await_news(m, 0, -1) > 0);
 	put_text(other, "volume/fe");
 	assert_int_equal(meta_await_news(m, 3600 * 1000, -1), META_CHANGED);
+	/* They are no valid records, and commands use this etcd next. */
+	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+		delete_text(other, others[i]);
+	for (size_t i = 0; i < sizeof(own) / sizeof(*own); i++)
+		delete_text(other, own[i]);
 	meta_close(other);
 	meta_close(m);
 }

@@ -235,7 +235,9 @@ STUB(int, meta_renew_locks, 0, struct meta *m)
 REPLACE(int, meta_cluster_get, struct meta *m, struct meta_cluster *out)
 {
 	*out = (struct meta_cluster){.uuid.b = {1}};
-	return reach(m, true) ? 0 : META_EUNREACHABLE;
+	if (!reach(m, true))
+		return META_EUNREACHABLE;
+	return world.lacks_record ? -XBD_ENOTFOUND : 0;
 }
 
 REPLACE(void, meta_check_server, struct meta *m, struct meta_server *out)

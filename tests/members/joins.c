@@ -7,34 +7,29 @@
  * - No registered store is formatted, or offered under another name (newcomer.c).
  * - Each disk ends as exactly one node, which is registered and starts at boot.
  */
+#include "joins.h"
+
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "ops/setup/join.h"
 #include "ops/setup/member.h"
 #include "sys/config/paths.h"
 #include "tests/control/seam/replace.h"
-#include "world.h"
-
-#define DISK_A "/disks/a"
-#define DISK_B "/disks/b"
-#define DISK_C "/disks/c"
 
 struct script {
 	const char *name;
-	void (*prepare)(void); /* may be NULL */
-	/* The command: "cluster join", or "node join" of the last disk. */
-	bool is_node_join, force, replace;
-	const char *replaces;
-	enum role role;
-	const char *disks[4]; /* of the host afterwards, up to NULL */
+	void (*prepare)(void);	     /* may be NULL */
+	struct join_command command; /* its disks are those of the host afterwards */
 };
 
 static struct token token;
 
 static void tell(void *ctx, const char *line)
 {
+	const size_t used = strlen(world.output);
+
 	trace("%s", line);
+	snprintf(world.output + used, sizeof(world.output) - used, "%s\n", line);
 }
 
 static void run_agents(void *ctx, unsigned ms)
@@ -46,24 +41,26 @@ static void run_agents(void *ctx, unsigned ms)
 	}
 }
 
-static unsigned count_disks(const struct script *t)
+static unsigned count_disks(const struct join_command *c)
 {
 	unsigned n = 0;
 
-	while (t->disks[n])
+	while (c->disks[n])
 		n++;
 	return n;
 }
 
-static int join_cluster(struct site *s, const struct script *t)
+static int join_cluster(struct site *s, const struct join_command *c)
 {
-	struct newcomer n = {.role = t->role,
-			     .disks = t->disks,
-			     .ndisks = count_disks(t),
+	struct newcomer n = {.role = c->is_witness ? ROLE_WITNESS
+				     : *c->disks   ? ROLE_STORAGE
+						   : ROLE_CLIENT,
+			     .disks = c->disks,
+			     .ndisks = count_disks(c),
 			     .file_size = DISK_BYTES,
-			     .force = t->force,
+			     .force = c->force,
 			     .quick = true,
-			     .replace = t->replace};
+			     .replace = c->replace};
 	json_auto_t *nodes = json_array();
 
 	EVP_PKEY_free(s->key);
@@ -72,19 +69,15 @@ static int join_cluster(struct site *s, const struct script *t)
 		       ?: member_start(&(struct member_setup){s, &n, tell, NULL, nodes});
 }
 
-static int join_node(struct site *s, const struct script *t)
+static int join_node(struct site *s, const struct join_command *c)
 {
-	const struct setup u = {&s->cl, &s->conf, .is_managed = true, .tell = tell};
-	const struct join_request r = {
-		.store = {t->disks[count_disks(t) - 1], DISK_BYTES, .quick = true},
-		.replaces = t->replaces};
+	const struct setup u = {&s->cl, &s->conf, .is_managed = !c->is_unmanaged, .tell = tell};
 
 	snprintf(s->conf.node.listen, sizeof(s->conf.node.listen), "%s", world.newcomer->address);
-	return site_load(s) ?: site_connect(s) ?: join_disk(&u, &r, 0, &(struct joined){0});
+	return site_load(s) ?: site_connect(s) ?: join_disk(&u, &c->node, c->stores, &(struct joined){0});
 }
 
-/* False = it was killed. */
-static bool run_join(const struct script *t, unsigned fuse)
+bool run_join(const struct join_command *c, unsigned fuse)
 {
 	AUTO(site) s = {0};
 	bool was_killed;
@@ -92,13 +85,15 @@ static bool run_join(const struct script *t, unsigned fuse)
 
 	open_site(&s);
 	s.cl.sleep_ms = run_agents;
+	s.cl.note = tell;
+	*world.output = 0;
 	world.fuse = fuse;
-	err = t->is_node_join ? join_node(&s, t) : join_cluster(&s, t);
+	err = c->node.store.path ? join_node(&s, c) : join_cluster(&s, c);
 	was_killed = world.is_dead;
 	world.fuse = 0;
 	world.is_dead = false;
-	if (err && !was_killed)
-		violation("%s: %s", t->name, s.cl.why);
+	XBD_ASSERT(!err || was_killed || *s.cl.why);
+	snprintf(world.why, sizeof(world.why), "%.255s", err ? s.cl.why : "");
 	return !was_killed;
 }
 
@@ -109,7 +104,7 @@ static int add_token(struct site *s, json_t *roster, void *arg)
 	return 1;
 }
 
-static void invite(void)
+void invite(void)
 {
 	struct sim_host *before = enter(world.host);
 	struct keys_file keys = {.n = 1};
@@ -138,12 +133,11 @@ static void fill_disks(void)
 	disk_write(DISK_B, CONTENT_STORE, &(struct content_label){{{7}}, {{7}}});
 }
 
-static void join_two_disks(void)
+void join_two_disks(void)
 {
-	const struct script t = {"the first join", .role = ROLE_STORAGE, .disks = {DISK_A, DISK_B}};
-
-	run_join(&t, 0);
-	settle(t.name);
+	if (!run_join(&(struct join_command){.disks = {DISK_A, DISK_B}}, 0) || *world.why)
+		violation("the first join: %s", world.why);
+	settle("the first join");
 }
 
 static void reinstall(void)
@@ -156,7 +150,7 @@ static void reinstall(void)
 	invite();
 }
 
-static void change_address(void)
+void change_address(void)
 {
 	join_two_disks();
 	renumber(world.newcomer);
@@ -170,27 +164,37 @@ static void lose_disk(void)
 	newcomer_fail_disk(DISK_B);
 }
 
+static void add_device(void)
+{
+	join_two_disks();
+	disk_write(DISK_D, CONTENT_NONE, &(struct content_label){0});
+}
+
 static const struct script scripts[] = {
-	{"new files", .role = ROLE_STORAGE, .disks = {DISK_A, DISK_B}},
-	{"used disks", fill_disks, .force = true, .role = ROLE_STORAGE, .disks = {DISK_A, DISK_B}},
-	{"a witness", .role = ROLE_WITNESS},
-	{"a client", .role = ROLE_CLIENT},
-	{"a reinstalled host", reinstall, .force = true, .role = ROLE_STORAGE,
-	 .disks = {DISK_C, DISK_B, DISK_A}},
-	{"a new address", change_address, .replace = true, .role = ROLE_STORAGE,
-	 .disks = {DISK_A, DISK_B}},
-	{"a further disk", join_two_disks, .is_node_join = true, .disks = {DISK_A, DISK_B, DISK_C}},
-	{"a replaced disk", lose_disk, .is_node_join = true, .replaces = "host2-1",
-	 .disks = {DISK_A, DISK_C}},
+	{"new files", NULL, {.disks = {DISK_A, DISK_B}}},
+	{"used disks", fill_disks, {.force = true, .disks = {DISK_A, DISK_B}}},
+	{"a witness", NULL, {.is_witness = true}},
+	{"a client", NULL, {.disks = {NULL}}},
+	{"a reinstalled host", reinstall, {.force = true, .disks = {DISK_C, DISK_B, DISK_A}}},
+	{"a new address", change_address, {.replace = true, .disks = {DISK_A, DISK_B}}},
+	{"a further disk", join_two_disks, {{NEW_FILE(DISK_C)}, .disks = {DISK_A, DISK_B, DISK_C}}},
+	{"a replaced disk",
+	 lose_disk,
+	 {{NEW_FILE(DISK_C), .replaces = "host2-1"}, .disks = {DISK_A, DISK_C}}},
+	{"a divided disk",
+	 add_device,
+	 {{{DISK_D}, .name = "d"}, .stores = 2, .disks = {DISK_A, DISK_B, PART(1), PART(2)}}},
 };
 
 /* --- playing --- */
 
-static void add_newcomer(void)
+void start_joins(const char *name)
 {
-	struct sim_host *h = add_host();
+	struct sim_host *h;
 
-	world.newcomer = h;
+	found_cluster(1, 2);
+	settle(name);
+	world.newcomer = h = add_host();
 	h->lacks_agent = h->is_up = true;
 	enter(h);
 	XBD_ASSERT(!path_make_dir("/disks") && !path_make_dir("/run/systemd/system") &&
@@ -198,20 +202,28 @@ static void add_newcomer(void)
 	invite();
 }
 
+void end_joins(void)
+{
+	newcomer_remove_units();
+	enter(NULL);
+	end_cluster();
+}
+
 static void check_nodes(const struct script *t)
 {
+	const struct join_command *c = &t->command;
 	unsigned own = 0, served = 0;
 
 	FOR_NODES (n) {
 		own += n->host == world.newcomer;
-		for (unsigned i = 0; i < count_disks(t); i++) {
+		for (unsigned i = 0; i < count_disks(c); i++) {
 			struct content_label label;
 
-			served += content_read_label(t->disks[i], &label) &&
+			served += content_read_label(c->disks[i], &label) &&
 				  uuid_equal(&label.store, &n->record.store);
 		}
 	}
-	if (served != count_disks(t) || own != served + (t->role == ROLE_WITNESS))
+	if (served != count_disks(c) || own != served + c->is_witness)
 		violation("%s: %u nodes, of which %u serve its disks", t->name, own, served);
 	if (!newcomer_runs("xbd-manager.service") || !newcomer_runs(UNIT_AGENT))
 		violation("%s: the manager or the agent does not run", t->name);
@@ -222,23 +234,21 @@ static bool play(const struct script *t, const unsigned *fuses, unsigned reboots
 {
 	const unsigned kills = world.kills;
 
-	found_cluster(1, 2);
-	settle(t->name);
-	add_newcomer();
+	start_joins(t->name);
 	if (t->prepare)
 		t->prepare();
-	for (; !run_join(t, *fuses); fuses++, reboots >>= 1) {
+	for (; !run_join(&t->command, *fuses); fuses++, reboots >>= 1) {
 		if (reboots & 1)
 			newcomer_reboot();
 		for (unsigned i = 0; i < *fuses % 3; i++)
 			run_agents(NULL, 3000);
 	}
+	if (*world.why)
+		violation("%s: %s", t->name, world.why);
 	newcomer_reboot();
 	settle(t->name);
 	check_nodes(t);
-	newcomer_remove_units();
-	enter(NULL);
-	end_cluster();
+	end_joins();
 	return world.kills > kills;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Usage: sim [FIRST-SEED [SEEDS]]; with one seed it prints each event. With no seed, it plays the
- * scenarios and the joins.
+ * scenarios of disks and of the cluster, and the joins.
  *
  * Hosts lose power, links and addresses, operators recover, readdress and relabel at any time, and
  * every process may be killed before each of its effects. These must hold:
@@ -176,6 +176,7 @@ int main(int argc, char **argv)
 	if (!any_key || !mkdtemp(scratch_directory) || atexit(clean_up))
 		return 2;
 	if (!seeds) {
+		play_disks();
 		play_scenarios();
 		play_joins();
 	}

@@ -15,7 +15,7 @@
 #include "ops/setup/setup.h"
 #include "sys/config/nets.h"
 #include "tests/control/seam/replace.h"
-#include "world.h"
+#include "joins.h"
 
 #define UNITS_MAX    16u
 #define FOR_UNITS(u) for (struct unit *u = units; (u) < units + UNITS_MAX && *(u)->name; (u)++)
@@ -23,10 +23,15 @@
 static struct unit {
 	char name[96];
 	bool is_enabled, is_running;
+	bool is_waiting; /* for its address: it does not read its settings again */
+	bool is_opening; /* its store */
+	unsigned stops;
 	/* Of a running node. */
 	char node[XBD_NAME_MAX + 1], listen[XBD_ADDR_TEXT], path[CONF_PATH_MAX];
 	struct xbd_uuid store;
 } units[UNITS_MAX];
+
+struct machine_faults faults;
 
 /* --- disks: files that begin with this --- */
 
@@ -88,6 +93,63 @@ REPLACE(int, inventory_add_file, struct inventory *inv, const char *path)
 	return (int)inv->disks++;
 }
 
+static bool is_in_use(const char *path)
+{
+	FOR_UNITS (u)
+		if (u->is_running && !strcmp(u->path, path))
+			return true;
+	return false;
+}
+
+/* The partitions of a disk are files with its name and their numbers. */
+static void name_part(struct divided *parts, const char *disk)
+{
+	snprintf(parts->path[parts->n], sizeof(*parts->path), "%s%u", disk, parts->n + 1);
+}
+
+REPLACE(void, divide_list, const char *disk, struct divided *out)
+{
+	for (*out = (struct divided){0}; name_part(out, disk), !access(out->path[out->n], F_OK);)
+		out->n++;
+}
+
+REPLACE(int, divide_disk, const char *disk, unsigned n, bool overwrites, char *why, size_t why_size)
+{
+	struct divided parts;
+
+	if (read_sector(disk).content && !overwrites)
+		return text_why(why, why_size, -EEXIST, "it already contains data");
+	__wrap_divide_list(disk, &parts);
+	for (unsigned i = 0; i < parts.n; i++)
+		if (is_in_use(parts.path[i]))
+			return text_why(why, why_size, -EBUSY, "it is in use");
+	if (!take_step())
+		return text_why(why, why_size, -EINTR, "killed");
+	while (parts.n)
+		XBD_ASSERT(!REAL(unlink)(parts.path[--parts.n]));
+	disk_write(disk, CONTENT_KNOWN, &(struct content_label){0});
+	for (; parts.n < n; parts.n++) {
+		name_part(&parts, disk);
+		disk_write(parts.path[parts.n], CONTENT_NONE, &(struct content_label){0});
+	}
+	return 0;
+}
+
+/* Unlike files, partitions are found without settings that name them. */
+REPLACE(void, inventory_read_disks, struct inventory *inv, const char *root)
+{
+	struct divided parts;
+
+	__wrap_divide_list(DISK_D, &parts);
+	for (unsigned i = 0; i < parts.n; i++) {
+		if (__wrap_inventory_add_file(inv, parts.path[i]) >= 0)
+			continue;
+		inv->disk = inventory_grow(inv->disk, inv->disks, sizeof(*inv->disk));
+		inv->disk[inv->disks] = (struct server_disk){.kind = SERVER_BLANK, .numa = -1};
+		memcpy(inv->disk[inv->disks++].path, parts.path[i], sizeof(*parts.path));
+	}
+}
+
 /* The file grows while its space is allocated. */
 REPLACE(int, fallocate64, int fd, int mode, off64_t offset, off64_t len)
 {
@@ -103,9 +165,8 @@ REPLACE(int, offline_open_disk, struct offline *o, const char *path, bool look, 
 
 	*o = (struct offline){0};
 	*why = "it is in use";
-	FOR_UNITS (u)
-		if (u->is_running && !strcmp(u->path, path))
-			return -XBD_EINUSE;
+	if (is_in_use(path))
+		return -XBD_EINUSE;
 	XBD_ASSERT(!stat(path, &st));
 	open_disk.size = (uint64_t)st.st_size;
 	snprintf(open_path, sizeof(open_path), "%s", path);
@@ -135,7 +196,7 @@ STUB(struct disk *, io_disk_get, &open_disk, struct io_disk *d)
 STUB(int, offline_reopen, -EIO, struct offline *o, uint64_t table_cache)
 /* The first step of offline_format stands for the wipe too. */
 STUB(bool, store_fits, false, uint64_t bytes, const struct store_format_args *args)
-STUB(int64_t, flush_time_measure, 1000, const char *path)
+STUB(int64_t, flush_time_measure, faults.flush_ns, const char *path)
 
 /* --- units --- */
 
@@ -170,7 +231,8 @@ static bool start_daemon(struct unit *u)
 		return true;
 	}
 	u->store = label.store;
-	return find_host(u->listen) == world.newcomer;
+	u->is_waiting = find_host(u->listen) != world.newcomer;
+	return !u->is_waiting;
 }
 
 static void set_running(struct unit *u, bool is_running)
@@ -178,6 +240,8 @@ static void set_running(struct unit *u, bool is_running)
 	const bool is_agent = !strcmp(u->name, UNIT_AGENT);
 	struct node *n;
 
+	u->stops += u->is_running;
+	u->is_waiting = false;
 	u->is_running = is_running && start_daemon(u);
 	n = find_node(u->node);
 	if (n)
@@ -200,11 +264,14 @@ int newcomer_run_unit(const char *verb, const char *unit)
 	if (!strcmp(unit, "xbd-manager.service") && !strcmp(verb, "enable") &&
 	    !get_unit("xbd-metrics.service")->is_enabled)
 		violation("the manager, which marks a complete join, is not the last unit");
+	if (faults.failing_verb && !strcmp(unit, UNIT_AGENT) && strstr(verb, faults.failing_verb))
+		return 1;
 	if (!strcmp(verb, "enable") || !strcmp(verb, "disable")) {
 		u->is_enabled = !strcmp(verb, "enable");
 		return 0;
 	}
-	if (strcmp(verb, u->is_running ? "start" : "try-restart"))
+	u->is_opening = false;
+	if (strcmp(verb, u->is_running || u->is_waiting ? "start" : "try-restart"))
 		set_running(u, strcmp(verb, "stop"));
 	return strstr(verb, "start") && !u->is_running;
 }
@@ -231,11 +298,22 @@ void newcomer_remove_units(void)
 	newcomer_reboot();
 	memset(units, 0, sizeof(units));
 	failed_path = "none";
+	faults = (struct machine_faults){0};
 }
 
 bool newcomer_runs(const char *unit)
 {
 	return get_unit(unit)->is_enabled && get_unit(unit)->is_running;
+}
+
+unsigned newcomer_count_stops(const char *unit)
+{
+	return get_unit(unit)->stops;
+}
+
+void newcomer_set_opening(const char *unit)
+{
+	get_unit(unit)->is_opening = true;
 }
 
 void newcomer_fail_disk(const char *path)
@@ -251,10 +329,11 @@ void newcomer_query(struct reports *out, const char *name)
 		if (!u->is_running || !*u->node || (name && strcmp(name, u->node)))
 			continue;
 		memcpy(r.name, u->node, sizeof(r.name));
-		r.status = status_decode(json_pack(
-			"{s:s, s:s, s:b, s:{s:s, s:s, s:b}}", "name", u->node, "listen", u->listen,
-			"witness", !*u->path, "store", "uuid", UUID_TEXT(&u->store), "path",
-			u->path, "failed", !strcmp(u->path, failed_path)));
+		r.status = status_decode(
+			json_pack("{s:s, s:s, s:b, s:{s:s, s:s, s:b}}", "name", u->node, "listen",
+				  u->listen, "witness", !*u->path, "store", "uuid",
+				  u->is_opening ? "" : UUID_TEXT(&u->store), "path", u->path,
+				  "failed", !strcmp(u->path, failed_path)));
 		out->at[out->n++] = r;
 	}
 }
@@ -268,6 +347,8 @@ int newcomer_register(struct cluster *cl, struct meta_node *at, bool replace)
 	FOR_UNITS (u)
 		if (u->is_running && !strcmp(u->node, at->name) && !strcmp(u->listen, at->addr))
 			daemon = u;
+	if (faults.register_error)
+		return cluster_fail(cl, faults.register_error, "the metadata has failed");
 	if (!daemon || !take_step())
 		return cluster_fail(cl, -EIO, "node %s does not respond at %s", at->name, at->addr);
 	FOR_NODES (other)
@@ -282,6 +363,8 @@ int newcomer_register(struct cluster *cl, struct meta_node *at, bool replace)
 	}
 	n->record.store = daemon->store;
 	n->record.witness = !*daemon->path;
+	if (*at->class)
+		memcpy(n->record.class, at->class, sizeof(at->class));
 	memcpy(n->record.addr, at->addr, sizeof(at->addr));
 	memcpy(n->listen, at->addr, sizeof(at->addr));
 	return 0;
@@ -309,18 +392,24 @@ REPLACE(int, gethostname, char *name, size_t len)
 
 REPLACE(int, preflight_host, struct site *s, struct newcomer *n)
 {
-	n->can_vote = true;
+	n->can_vote = !faults.lacks_etcd;
 	return __wrap_gethostname(n->name, sizeof(n->name));
-}
-
-REPLACE(void, inventory_read_addresses, struct inventory *inv, const char *only)
-{
-	inv->address = inventory_grow(inv->address, inv->addresses++, sizeof(*inv->address));
-	snprintf(inv->address->text, sizeof(inv->address->text), "%s", world.current->address);
 }
 
 REPLACE(void, inventory_add_address, struct inventory *inv, const char *address)
 {
+	for (size_t i = 0; i < inv->addresses; i++)
+		if (!strcmp(inv->address[i].text, address))
+			return;
+	if (!*address)
+		return;
+	inv->address = inventory_grow(inv->address, inv->addresses, sizeof(*inv->address));
+	snprintf(inv->address[inv->addresses++].text, sizeof(inv->address->text), "%s", address);
+}
+
+REPLACE(void, inventory_read_addresses, struct inventory *inv, const char *only)
+{
+	__wrap_inventory_add_address(inv, world.current->address);
 }
 
 REPLACE(bool, addresses_find_absent, const char *list, char absent[XBD_ADDR_TEXT])

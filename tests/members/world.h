@@ -13,7 +13,7 @@
 #include "tests/sim/prng.h"
 
 #define HOSTS_MAX  5u
-#define NODES_MAX  (HOSTS_MAX + 1)
+#define NODES_MAX  (HOSTS_MAX + 3)
 #define VOLUMES	   3u
 #define SEATS_MAX  64u
 #define DISK_BYTES (256u << 20)
@@ -82,7 +82,9 @@ struct world {
 	bool is_dead;  /* it was: nothing that it still does has an effect */
 	bool fails_solo, omits_listen, from_backup; /* of the next recovery */
 	void (*meanwhile)(void); /* runs while a recovery has its own etcd; may be NULL */
+	bool lacks_record;	 /* etcd has none of the cluster */
 	char why[256];		 /* of the last command */
+	char output[4096];	 /* of the last join */
 	unsigned kills, recoveries, healthy, healthy_volumes;
 };
 
@@ -138,16 +140,32 @@ bool node_serves(const struct node *n, const struct meta_node *at);
 
 /* newcomer.c */
 struct reports;
+
+/* Its faults. Zeroed with its units. */
+extern struct machine_faults {
+	int64_t flush_ns;
+	int register_error;	  /* of node_add() */
+	const char *failing_verb; /* of systemctl, for the agent; may be NULL */
+	bool lacks_etcd;
+} faults;
+
 /* Also gives the file DISK_BYTES. */
 void disk_write(const char *path, enum content content, const struct content_label *label);
 int newcomer_run_unit(const char *verb, const char *unit);
 /* Does the unit run, and start at boot? */
 bool newcomer_runs(const char *unit);
+/* Restarts count too. */
+unsigned newcomer_count_stops(const char *unit);
+/* Its daemon reports no store until the unit's start has been awaited. */
+void newcomer_set_opening(const char *unit);
 void newcomer_reboot(void);
 void newcomer_remove_units(void);
 void newcomer_fail_disk(const char *path);
 void newcomer_query(struct reports *out, const char *name);
 int newcomer_register(struct cluster *cl, struct meta_node *at, bool replace);
+
+/* disks.c */
+void play_disks(void);
 
 /* joins.c */
 void play_joins(void);

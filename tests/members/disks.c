@@ -325,6 +325,15 @@ static void the_stores_of_a_divided_disk_take_no_used_name(void)
 	EXPECT(serves("d-2", DISK_C) && serves("e-1", PART(1)) && serves("e-2", PART(2)));
 }
 
+static void each_store_of_a_divided_disk_gets_the_class(void)
+{
+	join_two_disks();
+	write_disk(DISK_D, CONTENT_NONE);
+	SUCCEEDS(DIVIDE(2, .name = "d", .class = "fast"));
+	EXPECT(!strcmp(find_node("d-1")->record.class, "fast"));
+	EXPECT(!strcmp(find_node("d-2")->record.class, "fast"));
+}
+
 /* --- a host with a new address --- */
 
 static void join_at_second_address(void)
@@ -457,6 +466,7 @@ void play_disks(void)
 	PLAY(only_force_destroys_the_stores_of_a_divided_disk);
 	PLAY(a_divided_disk_from_another_machine_keeps_its_stores);
 	PLAY(the_stores_of_a_divided_disk_take_no_used_name);
+	PLAY(each_store_of_a_divided_disk_gets_the_class);
 	PLAY(only_replace_moves_a_node_whose_address_is_absent);
 	PLAY(a_node_at_another_address_of_the_host_is_left_alone);
 	PLAY(a_host_does_not_take_back_a_node_that_has_moved);

@@ -363,6 +363,7 @@ static int join_divided(const struct setup *u, const struct join_request *r, uns
 		const struct join_request part = {.store.path = out->parts.path[i],
 						  .name = r->name ? name : NULL,
 						  .listen = r->listen,
+						  .class = r->class,
 						  .registry = r->registry};
 
 		snprintf(name, sizeof(name), SEAT_PART_NAME, r->name ?: "", i + 1);

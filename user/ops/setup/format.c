@@ -207,10 +207,8 @@ static int run_format(struct init *in)
 
 	if (refusal)
 		err = refusal;
-	else if (err && *why) /* it contains the path */
-		err = cluster_fail(in->cl, err, "%s", why);
 	else if (err)
-		err = cluster_fail(in->cl, err, "%s: %s", in->path, xbd_strerror(err));
+		err = cluster_fail(in->cl, err, "%s", why);
 	else
 		err = format_disk(in, &o) ?: prewrite_store(in);
 	offline_free(&o);

@@ -10,6 +10,7 @@
 #include "ops/host/content.h"
 #include "ops/host/flush_time.h"
 #include "ops/members/adopt.h"
+#include "ops/members/preflight.h"
 #include "ops/node/node.h"
 #include "ops/unit.h"
 #include "ops/volume/class.h"
@@ -110,7 +111,6 @@ static int stop_replaced(const struct setup *u, const struct join_request *r, bo
 	const char *name = r->replaces, *path = r->store.path;
 	struct xbd_conf conf = *u->conf;
 	struct reports daemons;
-	struct stat a, b;
 	bool works = false;
 	int err;
 
@@ -123,8 +123,7 @@ static int stop_replaced(const struct setup *u, const struct join_request *r, bo
 		return cluster_fail(
 			u->cl, -XBD_ENOTFOUND,
 			"--replaces: this machine has no node %s; see \"xbd host plan\"", name);
-	if (!stat(path, &a) && !stat(conf.node.store, &b) && a.st_dev == b.st_dev &&
-	    a.st_ino == b.st_ino && !formats)
+	if (!formats && preflight_is_same_disk(path, conf.node.store))
 		return 0; /* the command is repeated */
 	(void)daemons_query(&daemons, u->conf->run_dir, name, "status");
 	FOR_EACH (d, daemons)

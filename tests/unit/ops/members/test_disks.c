@@ -300,6 +300,16 @@ static void a_new_disk_avoids_the_name_of_a_node_that_has_moved(void **state)
 	assert_int_equal(host.plan.seat[0].port, 7117);
 }
 
+static void disks_are_told_apart_by_file_system_and_inode(void **state)
+{
+	put_text("a", "a");
+	put_text("b", "b");
+	assert_true(preflight_is_same_disk("a", "./a"));
+	assert_false(preflight_is_same_disk("a", "b"));
+	assert_false(preflight_is_same_disk("a", "missing"));
+	assert_false(preflight_is_same_disk("/proc", "/sys")); /* both are inode 1 */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, end)
 
 int main(void)
@@ -313,6 +323,7 @@ int main(void)
 		TEST(a_moved_store_keeps_its_name_and_a_free_port),
 		TEST(seats_that_contradict_the_metadata_are_released),
 		TEST(a_new_disk_avoids_the_name_of_a_node_that_has_moved),
+		TEST(disks_are_told_apart_by_file_system_and_inode),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -77,7 +77,7 @@ static int edit_schedules(struct commit *c, struct meta_volume *v, void *ctx)
 	if (!to.retain && s->n == v->schedules.n && to.every_s)
 		return cluster_fail(c->cl, -XBD_ENOTFOUND, "volume %s has no schedule for every %s",
 				    v->name, SCHEDULE_TEXT(to.every_s));
-	if (to.retain && s->n == META_SCHEDULES_MAX)
+	if (s->n == META_SCHEDULES_MAX)
 		return cluster_fail(c->cl, -E2BIG,
 				    "a volume can have %u schedules: remove one with xbd snapshot "
 				    "unschedule --every",

@@ -71,7 +71,7 @@ foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
         'older', 'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
         'backups', 'backups_restore', 'backups_space',
-        'schedules', 'snapshot_commands', 'verify',
+        'moves_meet', 'replicas', 'schedules', 'snapshot_commands', 'verify',
         'clients', 'service', 'service_names', 'service_remote', 'service_writers']
     test('control plane scenarios, ' + name, by_length,
         args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')],

@@ -57,11 +57,39 @@ static void only_a_deletion_at_the_primary_drops_a_copy(void **state)
 	assert_false(catalog_is_deleted(&c.at[0], &book));
 }
 
+static void a_snapshot_that_only_clones_keep_is_no_base(void **state)
+{
+	const struct xbd_book_snapshot here = make_snapshot(1);
+	struct xbd_book_snapshot there = here;
+	char page[CATALOG_PAGE_TEXT] = "";
+	struct catalog c = {0};
+
+	there.flags = XBD_SNAPSHOT_HIDDEN;
+	catalog_format(&there, &mirror, page);
+	assert_false(catalog_add_page(&c, page));
+	assert_int_equal(c.n, 1);
+	assert_false(catalog_shares(&c, &here));
+}
+
+static void a_garbled_page_adds_no_entry(void **state)
+{
+	const struct xbd_book_snapshot s = make_snapshot(1);
+	char page[CATALOG_PAGE_TEXT] = "";
+	struct catalog c = {0};
+
+	catalog_format(&s, &mirror, page);
+	page[2] = 'x';
+	assert_false(catalog_add_page(&c, page));
+	assert_int_equal(c.n, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(pages_add_up_and_end_at_the_limit),
 		cmocka_unit_test(only_a_deletion_at_the_primary_drops_a_copy),
+		cmocka_unit_test(a_snapshot_that_only_clones_keep_is_no_base),
+		cmocka_unit_test(a_garbled_page_adds_no_entry),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

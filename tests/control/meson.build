@@ -69,7 +69,7 @@ test('control plane simulator, mirror', by_length,
 
 foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
-        'mirror_roles',
+        'mirror_roles', 'mirror_requests',
         'older', 'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
         'backups', 'backups_restore', 'backups_space',
         'moves_meet', 'replicas', 'schedules', 'snapshot_commands', 'verify',

@@ -300,21 +300,26 @@ const char *play_find(struct statement *s)
 	return SCRIPT_OK;
 }
 
-static struct xbd_uuid take_round(struct statement *s)
+static struct xbd_uuid take_round(struct statement *s, struct xbd_uuid stored)
 {
-	return strcmp(take_word(s), "none") ? script_mirror()->id : (struct xbd_uuid){0};
+	const char *word = take_word(s);
+
+	if (!strcmp(word, "stored"))
+		return stored;
+	return strcmp(word, "none") ? script_mirror()->id : (struct xbd_uuid){0};
 }
 
 const char *play_request(struct statement *s)
 {
-	struct mirror_request r = {.state = *script_mirror()};
+	struct mirror_request r = {.verb = VERB_LIST,
+				   .state = *script_mirror()}; /* has a subject */
 	struct buffer *out = find_stream("requests");
 	const char *verb = take_word(s), *line;
 	json_t *o;
 
 	r.state.generation = take_number(s);
-	r.state.common.id = take_round(s);
-	r.state.next.id = take_round(s);
+	r.state.common.id = take_round(s, r.state.common.id);
+	r.state.next.id = take_round(s, r.state.next.id);
 	r.volume[0] = (struct mirror_volume){
 		.uuid = r.state.id, .size = 1u << 20, .shard_blocks = 1u << 15, .replicas = 1};
 	sector_size_set(&r.volume[0].uuid, SECTOR_SMALL);

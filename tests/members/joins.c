@@ -72,9 +72,10 @@ static int join_cluster(struct site *s, const struct join_command *c)
 static int join_node(struct site *s, const struct join_command *c)
 {
 	const struct setup u = {&s->cl, &s->conf, .is_managed = !c->is_unmanaged, .tell = tell};
+	struct joined joined = {0};
 
 	snprintf(s->conf.node.listen, sizeof(s->conf.node.listen), "%s", world.newcomer->address);
-	return site_load(s) ?: site_connect(s) ?: join_disk(&u, &c->node, c->stores, &(struct joined){0});
+	return site_load(s) ?: site_connect(s) ?: join_disk(&u, &c->node, c->stores, &joined);
 }
 
 bool run_join(const struct join_command *c, unsigned fuse)

@@ -17,6 +17,9 @@
 
 #define SIZE (64 << 20)
 
+/* The second header of LUKS 2. Newer versions of libblkid check its offset, at byte 256. */
+static const char luks_backup[264] = {'S', 'K', 'U', 'L', '\xba', '\xbe', 0, 2, [261] = 0x40};
+
 static const struct {
 	const char *name, *bytes;
 	size_t len;
@@ -25,7 +28,7 @@ static const struct {
 	/* The checksums are missing, as when a store has overwritten a part. */
 	{"LVM2_member", "LABELONE\1\0\0\0\0\0\0\0\0\0\0\0\40\0\0\0LVM2 001", 32, 512},
 	{"isw_raid_member", "Intel Raid ISM Cfg Sig. 1.0.00", 30, SIZE - 1024},
-	{"crypto_LUKS", "SKUL\xba\xbe\0\2", 8, 4 << 20}, /* far from both ends */
+	{"crypto_LUKS", luks_backup, sizeof(luks_backup), 4 << 20}, /* far from both ends */
 };
 #define SIGNATURES (sizeof(signatures) / sizeof(*signatures))
 

@@ -62,11 +62,14 @@ ip link set lo up
 printf 'run_dir = "%s/run"; meta = "%s/meta"; key_file = "%s/key"; node = { transport = "udp"; };\n' "$dir"{,,} >"$dir/conf"
 "${xbd[@]}" key new >"$dir/out" 2>&1 || fail "no key"
 
-echo 'label: gpt' | sfdisk --quiet --no-reread --no-tell-kernel "$ours" >"$dir/out" 2>&1 || fail "sfdisk"
+printf 'label: gpt\n2048,2048\n4096,2048\n' |
+	sfdisk --quiet --no-reread --no-tell-kernel "$ours" >"$dir/out" 2>&1 || fail "sfdisk"
+dd if="$ours" of="$dir/table" bs=1M count=1 status=none
 dd if=/dev/zero of="$ours" bs=1M count=1 conv=fsync status=none
 ! "${xbd[@]}" store format "$ours" >"$dir/out" 2>&1 || fail "the backup of a GPT is not seen"
-addpart "$ours" 1 2048 2048 || exit 1
-addpart "$ours" 2 4096 2048 || exit 1
+dd if="$dir/table" of="$ours" conv=fsync status=none
+partx --add "$ours" >"$dir/out" 2>&1 || fail "partx"
+dd if=/dev/zero of="$ours" bs=1M count=1 conv=fsync status=none
 IFS=: read -r major minor <"/sys/block/${ours#/dev/}/${ours#/dev/}p2/dev"
 mknod /dev/part b "$major" "$minor"
 sum=$(tail -c 1M "$ours" | cksum)

@@ -202,8 +202,20 @@ class OtherHost:
 
 
 def write_on_other_host(volume, offset):
+    """The worker must be paused: its device takes the volume back before the first write."""
     with OtherHost(volume, "--take-over") as other:
         other.write(b"c", offset)
+
+
+@contextlib.contextmanager
+def paused_worker(volume, event):
+    """At the end, the signal `event` continues it or kills it."""
+    pid = find_worker(volume)
+    assert pid
+    os.kill(pid, signal.SIGSTOP)
+    yield
+    with contextlib.suppress(ProcessLookupError):  # the service kills a worker that hangs
+        os.kill(pid, event)
 
 
 def restart_export(name):
@@ -300,8 +312,8 @@ def test_interrupted_format_is_repeated_unless_another_host_has_written():
 
     v = Volume("written", 16 * MIB, file_system())
     interrupt_format(v)
-    write_on_other_host(v.name, 0)
-    kill_worker("written")
+    with paused_worker(v.name, signal.SIGKILL):
+        write_on_other_host(v.name, 0)
     wait_until(lambda: not os.path.exists("/dev/xbd/written"))
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "unknown data", **v.common)
 
@@ -312,13 +324,9 @@ def test_node_that_lost_a_volume_never_writes_again(name, capability, file, even
     path = v.target + file
     write(path, b"a" * 4096)
     held = os.open(path, os.O_RDONLY)  # as the kubelet's loop device holds a raw volume
-    export = find_worker(name)
-    assert export
-    os.kill(export, signal.SIGSTOP)
-    v.move(THERE)
-    write_on_other_host(name, 16 * MIB - 4096 if file else 0)
-    with contextlib.suppress(ProcessLookupError):  # the service kills a worker that hangs
-        os.kill(export, event)
+    with paused_worker(name, event):
+        v.move(THERE)
+        write_on_other_host(name, 16 * MIB - 4096 if file else 0)
     assert not can_write(path)
     assert v.stats().volume_condition.abnormal
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "worker2", **v.common)

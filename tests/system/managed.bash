@@ -135,6 +135,11 @@ expect_healthy() {
 	done
 }
 
+# await_backup MACHINE WORD [SECONDS]: until its backup of the metadata has that word.
+await_backup() {
+	wait_until "${3:-60}" grep -qw "$2" "$(root_of "$1")/var/lib/xbd/backups/latest" || fail "host$1 has no recent backup"
+}
+
 # expect_lost LOST MACHINE...: each of them reports it.
 expect_lost() {
 	local m

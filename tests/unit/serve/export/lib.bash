@@ -7,7 +7,7 @@ xbd=$1 xbdd=$2
 command -v qemu-io >/dev/null || { echo "no qemu-io"; exit 77; }
 
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/xbd-loopback.XXXXXX")
-declare -A pid
+declare -A pid=()
 port=$((20000 + $$ % 750 * 16)) # tests that run side by side have neighbouring process ids
 
 cleanup() {

@@ -58,6 +58,14 @@ class Host:
     def run_client(self, *words):
         return subprocess.run(words, env=self.env, check=True, stdout=subprocess.PIPE, text=True).stdout
 
+    @contextlib.contextmanager
+    def keep_open(self, device):
+        """By a process that the plugin sees, which a client outside a machine is not."""
+        with subprocess.Popen(self.wrap(["sh", "-c", 'exec 3<"$0"; echo open; exec cat', device]), env=self.env,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder:
+            expect(holder.stdout.readline(), "open\n", f"the holder of {device}")
+            yield
+
     def start_perl(self, *words, **options):
         return subprocess.Popen(self.wrap(["perl", "-T", f"-I{self.stand_ins}", f"-I{self.plugin}", f"{self.stand_ins}/call.pl", *words]),
                                 env=self.env, stdout=subprocess.PIPE, text=True, **options)

@@ -77,7 +77,7 @@ def run_parallel_tasks(host, guest_disk, guest, seconds=30):
     host.call("volume_snapshot", guest_disk, "s")
     readable = [(guest_disk, None), (guest_disk, "s"), (base, None), (tpm, None), (efi, None)]
     variables = host.call("qemu_blockdev_options", efi, "10.0", {"hints": {"efi-disk": 1}})["filename"]
-    with open(variables, "r+b", buffering=0) as file, ThreadPoolExecutor(TASKS) as pool:
+    with host.keep_open(variables), open(variables, "r+b", buffering=0) as file, ThreadPoolExecutor(TASKS) as pool:
         workers = [Worker(host, seed + i, readable, (tpm, None)) for i in range(TASKS)]
         print("reads and kills:", list(pool.map(lambda worker: worker.run(seconds), workers)), flush=True)
         guest.await_writes()

@@ -200,6 +200,12 @@ static inline void read_measure_direct(struct read_paths *all, struct read_path 
 	rtt_note_read(l, now, now - sent_at);
 }
 
+/* Timeouts follow it, so an outage of the network must not count. Older nodes state no time. */
+static inline uint64_t read_latency_ns(const struct xbd_hdr *data, uint64_t rtt)
+{
+	return data->nfrag && !data->commit ? rtt : min_u64(rtt, data->commit + RTO_MAX_NS);
+}
+
 /*
  * A reply took `rtt`. `is_prompt`: it waits for no disk. False: the request sent at `answered` has
  * overtaken it, and not because the store held it, so its delay is not that of a queue.
@@ -212,7 +218,7 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 	uint64_t held_ns = is_prompt ? 0 : h->commit; /* older nodes report 0 */
 
 	if (is_data && h->nfrag && !h->frag) { /* zeroes need no disk */
-		read_note_latency(p, now, rtt);
+		read_note_latency(p, now, read_latency_ns(h, rtt));
 		if (p->is_local) {
 			read_note_disk(p, rtt, held_ns);
 			p->read_ns =
@@ -229,7 +235,7 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 			window_congestion(&all->share), now, rtt,
 			rtt - congestion_sample(window_congestion(&p->share), now, rtt, held_ns));
 	if (is_data && XBD_STATUS(h->stamp) == XBD_S_OK)
-		rtt_note_read(l, now, rtt);
+		rtt_note_read(l, now, read_latency_ns(h, rtt));
 	rtt_sample(l, rtt, all->rto_min_ns);
 	return true;
 }

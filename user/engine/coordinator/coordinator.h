@@ -61,7 +61,7 @@ struct co;
 enum co_event {
 	CO_EVENT_OPENING,   /* arg: epoch asked for */
 	CO_EVENT_SERVING,   /* shard serves; arg: epoch */
-	CO_EVENT_SUSPENDED, /* quorum lost: I/O waits; arg: replicas alive */
+	CO_EVENT_SUSPENDED, /* quorum lost: I/O waits; arg: replicas that still give leases */
 	CO_EVENT_RESUMED,
 	CO_EVENT_FENCED,       /* a newer owner exists: volume closed; arg: its epoch */
 	CO_EVENT_REPLICA_UP,   /* slot answers again */

@@ -54,6 +54,22 @@ static void an_idle_owner_keeps_short_leases_running(void **state)
 	assert_in_range(w->store[0].got[XBD_T_LEASE] - before, 49, 51);
 }
 
+static void a_suspension_counts_no_store_that_gives_no_lease(void **state)
+{
+	struct world *w = *state;
+
+	open_with(w, 600, false);
+	for (unsigned i = 1; i < NODES; i++)
+		world_hold(w, i, XBD_T_LEASE);
+	for (unsigned i = 0; i < 7 && !w->notes[CO_EVENT_SUSPENDED]; i++) {
+		world_do(w, CO_WRITE, 0, BLOCK, 7);
+		world_run(w, 100 * MS);
+	}
+	assert_int_equal(w->notes[CO_EVENT_REPLICA_DOWN], 0);
+	assert_int_equal(w->notes[CO_EVENT_SUSPENDED], 1);
+	assert_int_equal(w->note_arg[CO_EVENT_SUSPENDED], 1);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
@@ -61,6 +77,7 @@ int main(void)
 		TEST(a_read_does_not_wait_for_the_regular_renewal),
 		TEST(a_read_ends_though_the_round_trip_is_longer_than_a_lease),
 		TEST(an_idle_owner_keeps_short_leases_running),
+		TEST(a_suspension_counts_no_store_that_gives_no_lease),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

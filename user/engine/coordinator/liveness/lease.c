@@ -123,7 +123,8 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 
 static void check_quorum(struct co_shard *sh)
 {
-	unsigned votes = count_bits(co_slots_counting(sh) & co_slots_usable(sh));
+	uint8_t voters = co_slots_counting(sh) & co_slots_usable(sh);
+	unsigned votes = count_bits(voters);
 	bool ok = votes >= sh->record.w && (co_is_majority_heard(sh) || co_defer_is_recent(sh->co));
 
 	if (co_rests(sh->co) || sh->co->now - sh->leases.begun_at < sh->co->lease_ns)
@@ -135,7 +136,8 @@ static void check_quorum(struct co_shard *sh)
 	} else if (!ok && !sh->leases.suspended) {
 		sh->leases.suspended = true;
 		sh->co->n.suspends++;
-		co_report(sh, CO_EVENT_SUSPENDED, XBD_SLOT_NONE, votes);
+		co_report(sh, CO_EVENT_SUSPENDED, XBD_SLOT_NONE,
+			  count_bits(voters & co_slots_heard(sh)));
 	}
 }
 

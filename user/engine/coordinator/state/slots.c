@@ -132,14 +132,19 @@ bool co_is_heard(const struct co *co, const struct co_replica *r)
 	return r->leased_at && r->leased_at + co->lease_ns > co->now;
 }
 
-bool co_is_majority_heard(const struct co_shard *sh)
+uint8_t co_slots_heard(const struct co_shard *sh)
 {
 	uint8_t heard = 0;
 
 	FOR_SLOTS (sh, i)
 		if (co_is_heard(sh->co, &sh->replica[i]))
 			heard |= bit8(i);
-	return co_has_majority(sh, &sh->record, heard);
+	return heard;
+}
+
+bool co_is_majority_heard(const struct co_shard *sh)
+{
+	return co_has_majority(sh, &sh->record, co_slots_heard(sh));
 }
 
 bool co_is_accepted(const struct co_shard *sh)

@@ -38,6 +38,7 @@ bool co_has_enough_members(const struct co_shard *sh, const struct xbd_record *r
 bool co_has_lease(const struct co_shard *sh, uint64_t since);
 /* Has the replica, or a majority, answered a request for a lease within lease_ms? */
 bool co_is_heard(const struct co *co, const struct co_replica *r);
+uint8_t co_slots_heard(const struct co_shard *sh);
 bool co_is_majority_heard(const struct co_shard *sh);
 /* Does a majority, of the old members too, have the record and the last starts as they are now? */
 bool co_is_accepted(const struct co_shard *sh);

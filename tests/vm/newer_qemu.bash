@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash disable=SC2034
 
-# choose_qemu THIS-DIRECTORY: changes $emulator if the installed QEMU lacks the igb NIC, which came with version 8.0.
+# choose_qemu THIS-DIRECTORY: changes $emulator if the installed QEMU is older than 8.0, which added the igb NIC.
 choose_qemu() {
 	local newer
 	! qemu-system-x86_64 -device help 2>&1 | grep '"igb"' >/dev/null || return 0

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "96a80075c60b5871079c00dfc77a4014fab7637e"  # all of it has passed clang-tidy and shellcheck
+TIDY_BASELINE = "41d2e7e472f80ee1aace1bc3f72c6dd57c09c3b7"  # all of it has passed clang-tidy and shellcheck
 BASELINE_AGE_MAX = 100  # commits
 
 

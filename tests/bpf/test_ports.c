@@ -8,6 +8,7 @@
 #include <xdp/xsk.h>
 
 #include "sys/io/netlink.h"
+#include "sys/net/af_xdp/xdp_prog.h"
 #include "sys/net/af_xdp/xsk.h"
 #include "xdp_pair.h"
 
@@ -181,8 +182,26 @@ static int map_named(uint32_t prog_id, const char *name)
 	return -1;
 }
 
+static void say(void *ctx, const char *program, const char *interface)
+{
+}
+
+/* As "xbd host pause" and "xbd host resume" do. */
+static void attach_again(void)
+{
+	struct xdp_wish wish = {.native = true};
+	struct link_change change = {0};
+	struct xdp_prog *prog;
+	struct reason why;
+
+	assert_int_equal(net_detach_programs(say, NULL), 1);
+	assert_int_equal(iface_find(&wish.iface, "s0", NULL), 0);
+	assert_int_equal(xdp_prog_attach(&prog, &wish, NULL, &change, &why), 0);
+	xdp_prog_close(prog);
+}
+
 /* The kernel drops what XDP redirects to a socket of another queue: drivers cause that, too. */
-static void a_socket_that_gets_nothing_is_given_up(void **state)
+static void a_socket_that_gets_nothing_is_given_up_until_xdp_is_attached_again(void **state)
 {
 	struct net_info info;
 	struct pair p;
@@ -216,11 +235,9 @@ static void a_socket_that_gets_nothing_is_given_up(void **state)
 	assert_non_null(strstr(info.why.text, "s0: packets that XDP gives to AF_XDP sockets"));
 	assert_non_null(strstr(info.why.text, "retrying after"));
 	assert_int_equal(info.why.code, FINDING_XDP_STALLED);
+	attach_again();
+	assert_true(comes_by_xdp(&p, 3000)); /* not only after the pause of 10 s */
 	close_pair(&p);
-}
-
-static void say(void *ctx, const char *program, const char *interface)
-{
 }
 
 static void what_people_take_off_stays_off(void **state)
@@ -283,7 +300,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_card_that_is_put_back_gets_af_xdp_again),
 		cmocka_unit_test(new_queues_and_sizes_are_followed),
-		cmocka_unit_test(a_socket_that_gets_nothing_is_given_up),
+		cmocka_unit_test(
+			a_socket_that_gets_nothing_is_given_up_until_xdp_is_attached_again),
 		cmocka_unit_test(what_people_take_off_stays_off),
 		cmocka_unit_test(a_lost_address_changes_nothing),
 		cmocka_unit_test(requests_are_answered_while_the_rtnl_lock_is_held),

@@ -374,6 +374,8 @@ bool xdp_port_tend(struct xdp_ports *s, struct xdp_port *port, bool is_look)
 	    (is_look && xdp_prog_lost_maps(port->prog))) {
 		close_program(s, port);
 		port->asked_ns = 0;
+		port->failed = (struct reason){0}; /* attaching it again may end that */
+		port->retry = (struct level_retry){0};
 		open_soon(s, port);
 		return true;
 	}

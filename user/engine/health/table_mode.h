@@ -56,7 +56,9 @@
 	  "set node.interface to the NIC that leads to the other hosts")                           \
 	X(XDP_BYPASSED, NOTE, "export or node",                                                    \
 	  "the driver does not pass packets to XDP programs",                                      \
-	  "enable mergeable receive buffers on a VM's NIC (QEMU: mrg_rxbuf=on)")                   \
+	  "if the NIC was down or got another MTU, run \"xbd host pause\" and \"xbd host "         \
+	  "resume\", which may drop the link for some seconds; on virtio, enable mergeable "       \
+	  "receive buffers (QEMU: mrg_rxbuf=on)")                                                  \
 	X(XDP_STALLED, NOTE, "export or node", "packets do not arrive at the AF_XDP sockets",      \
 	  "restart the daemon; if it recurs, report a bug with the NIC's driver (\"ethtool -i "    \
 	  "IF\")")                                                                                 \

@@ -200,10 +200,10 @@ static inline void read_measure_direct(struct read_paths *all, struct read_path 
 	rtt_note_read(l, now, now - sent_at);
 }
 
-/* Timeouts follow it, so an outage of the network must not count. Older nodes state no time. */
+/* Timeouts follow it, so an outage of the network must not count. Older nodes may state no time. */
 static inline uint64_t read_latency_ns(const struct xbd_hdr *data, uint64_t rtt)
 {
-	return data->nfrag && !data->commit ? rtt : min_u64(rtt, data->commit + RTO_MAX_NS);
+	return data->commit ? min_u64(rtt, data->commit + RTO_MAX_NS) : rtt;
 }
 
 /*

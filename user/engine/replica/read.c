@@ -84,7 +84,7 @@ static bool has_no_data(const struct store_block *b)
 
 /* One header-only DATA per run of equal blocks without data; their units go into *skip. */
 static unsigned send_blocks_without_data(struct replica *r, struct replica_request *req,
-					 struct xbd_units *skip)
+					 uint64_t held_ns, struct xbd_units *skip)
 {
 	const struct store_block *b = req->u.blocks;
 	unsigned found = 0;
@@ -104,6 +104,7 @@ static unsigned send_blocks_without_data(struct replica *r, struct replica_reque
 		s.block = req->block + i;
 		s.count = (uint16_t)(end - i);
 		s.ver2 = b[i].ver;
+		s.commit = held_ns;
 		if (s.flags & XBD_F_BAD)
 			replica_report(r, REPLICA_EVENT_BAD_BLOCK, req->shard, s.block);
 		replica_send(r, req->peer, &s);
@@ -119,7 +120,7 @@ static void handle_read(struct store_op *op)
 	struct replica_request *req = container_of(op, struct replica_request, op);
 	struct replica *r = op->owner;
 	struct xbd_units skip = {{0, 0}};
-	uint64_t vers[XBD_OP_BLOCKS];
+	uint64_t vers[XBD_OP_BLOCKS], held_ns = get_held_ns(r, req) + 1;
 	struct xbd_send s;
 
 	check_still_whole(r, req);
@@ -131,7 +132,7 @@ static void handle_read(struct store_op *op)
 		return;
 	}
 	r->counters.reads++;
-	if (send_blocks_without_data(r, req, &skip) < req->count) {
+	if (send_blocks_without_data(r, req, held_ns, &skip) < req->count) {
 		for (uint32_t i = 0; i < req->count; i++) {
 			vers[i] = req->u.blocks[i].ver;
 			req->crc[i] = req->u.blocks[i].crc;
@@ -141,7 +142,7 @@ static void handle_read(struct store_op *op)
 		s.crc = req->crc;
 		s.vers = vers;
 		s.skip = &skip;
-		s.commit = get_held_ns(r, req) + 1;
+		s.commit = held_ns;
 		replica_send(r, req->peer, &s);
 	}
 	replica_remove_request(r, req);

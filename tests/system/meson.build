@@ -75,6 +75,7 @@ system_tests = [
     ['full', 1600, ['packages'], 'intact_disks_lead_back_to_a_cluster'],
     ['full', 300, ['packages'], 'joins_are_checked_and_can_be_repeated'],
     ['full', 300, ['packages'], 'a_directory_becomes_a_managed_cluster'],
+    ['full', 700, ['packages'], 'a_lost_witness_is_replaced'],
     ['full', 300, ['packages', 'releases'], 'packages_are_upgraded_under_load'],
     ['full', 1600, ['packages', 'releases'], 'a_managed_cluster_of_4f86350b_is_upgraded',
         'a_managed_cluster_is_upgraded', ['4f86350b']],

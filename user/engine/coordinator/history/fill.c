@@ -122,6 +122,8 @@ static void end_fill(struct co_fill *f)
 			co_cuts_relist(sh, f->slot[side], 0);
 		return;
 	}
+	if (f->has_repaired)
+		co_cuts_note_repair(sh, f->slot[FILL_TARGET]);
 	FOR_CUTS (sh, c) {
 		if (!c->filling)
 			continue;

@@ -10,8 +10,8 @@
 #include "engine/coordinator/state/reserve.h"
 #include "engine/coordinator/state/slots.h"
 
-#define LEAVING_PAUSE_NS (4 * NS_S) /* the last pause of fills that wait for a leaving store */
-#define SPACE_WAIT_NS	 (20 * NS_MS)
+#define ABSENT_PAUSE_NS (4 * NS_S) /* the last pause of fills that wait for an absent store */
+#define SPACE_WAIT_NS	(20 * NS_MS)
 
 static void enter_step(struct co_fill_worker *w, enum co_fill_step step)
 {
@@ -76,9 +76,10 @@ static void choose_source(struct co_fill *f, struct co_fill_worker *w)
 	uint8_t left = find_readable_slots(f->sh) & (uint8_t)~w->tried;
 
 	if (!left) {
-		/* The end of a move would delete what may be the only good copy. */
-		f->has_failed |= f->sh->members.leaving & ~w->tried &&
-				 f->sh->history.pause_ns < LEAVING_PAUSE_NS;
+		/* A move or a reduction would delete what may be the only good copy. */
+		f->has_failed |=
+			(co_slots_of_members(f->sh) | f->sh->members.leaving) & ~w->tried &&
+			f->sh->history.pause_ns < ABSENT_PAUSE_NS;
 		begin_keep(w, XBD_F_BAD);
 		return;
 	}
@@ -154,6 +155,7 @@ static void take_data(struct co_fill *f, struct co_fill_worker *w, const struct 
 static void take_kept(struct co_fill *f, struct co_fill_worker *w)
 {
 	f->sh->co->n.kept_repairs++;
+	f->has_repaired |= !w->flags && current_entry(w, FILL_TARGET)->flags & XBD_F_BAD;
 	w->todo &= w->todo - 1;
 	begin_block(f, w);
 }

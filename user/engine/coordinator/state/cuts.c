@@ -91,6 +91,13 @@ void co_cuts_note_damage(struct co_shard *sh, uint8_t slot)
 	co_cuts_relist(sh, slot, 0);
 }
 
+void co_cuts_note_repair(struct co_shard *sh, uint8_t slot)
+{
+	XBD_ASSERT(slot < XBD_REPLICAS_MAX);
+	sh->history.sync[slot].damage_ns = 0;
+	sh->history.sync[slot].damage_at = sh->co->now;
+}
+
 void co_cuts_order(struct co_shard *sh, uint8_t *due, uint8_t slots)
 {
 	slots &= (uint8_t) ~*due;

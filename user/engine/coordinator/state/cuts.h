@@ -33,6 +33,8 @@ void co_cuts_remove(struct co_shard *sh, struct co_cut *c);
 /* The replica is asked again for its cuts from `version` on. */
 void co_cuts_relist(struct co_shard *sh, uint8_t slot, uint64_t version);
 void co_cuts_note_damage(struct co_shard *sh, uint8_t slot);
+/* Its next report counts at once: the pauses are for damage that cannot be repaired. */
+void co_cuts_note_repair(struct co_shard *sh, uint8_t slot);
 /* These slots are due a CUT that adds the cut, or seals it. */
 void co_cuts_order(struct co_shard *sh, uint8_t *due, uint8_t slots);
 

@@ -83,7 +83,7 @@ struct co_fill {
 	struct co_shard *sh; /* NULL = none runs */
 	uint32_t epoch;
 	uint8_t slot[FILL_SIDES];
-	bool has_failed;
+	bool has_failed, has_repaired;
 	uint32_t next_region;
 	uint64_t since; /* the target is right up to this version */
 	uint64_t progress_at, due_at;

@@ -3,16 +3,26 @@
  * Requests of commands on other hosts (control/meta/relay.h) pass from the thread to the loop, and
  * their replies back. Neither side waits for the other.
  */
+#include <string.h>
 #include <sys/eventfd.h>
 
 #include "base/error.h"
+#include "base/json_text.h"
 #include "control/meta/follow.h"
 #include "sys/io/clock.h"
 #include "volume/record_shared.h"
 
 #define WAIT_MS 5000 /* for the loop: a program that uses the library may turn it seldom */
 
-/* A request that is there at the first look is not done: its command may have died long ago. */
+/* Commands look for the owner with these, before they ask for a change. */
+static bool is_query(const json_t *request)
+{
+	const char *cmd = get_text(request, "cmd");
+
+	return !strcmp(cmd, "status") || (!strcmp(cmd, "book") && !*get_text(request, "change"));
+}
+
+/* A change that is there at the first look is not done: its command may have died long ago. */
 static int read_request(struct record_watch *w)
 {
 	struct record_thread *t = w->thread;
@@ -26,7 +36,7 @@ static int read_request(struct record_watch *w)
 	w->seen_version = q.version;
 	if (is_new)
 		t->relayed_ms = clock_now_ms();
-	if (!q.request || !is_new || !w->has_looked) {
+	if (!q.request || !is_new || (!w->has_looked && !is_query(q.request))) {
 		json_decref(q.request);
 		return 0;
 	}

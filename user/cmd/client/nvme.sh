@@ -63,9 +63,23 @@ ${secret:+,dhchap_secret=$secret}${4-}" | timeout 10 sh -c 'exec 3<>/dev/nvme-fa
 	echo "$reply" | sed 's/^instance=\([0-9]*\).*/nvme\1/'
 }
 
+# get_log CONTROLLER FIRST COUNT: entries of 1 KiB. The first one is the header.
+get_log() {
+	timeout 10 nvme get-log "/dev/$1" --log-id=0x70 --lpo=$(($2 * 1024)) --log-len=$(($3 * 1024)) --raw-binary </dev/null
+}
+
+# Prints "SUBSYSTEM ADDRESS" for all entries, or for none. "nvme discover" sends a command to every
+# disk, and on Linux 6.1 one that waits on a silent path delays the failover by 30 s.
+list_entries() {
+	count=$(($(get_log "$1" 0 1 | od -A n -j 8 -N 4 -t u4 --endian=little) + 0))
+	for first in $(seq 1 16 $count); do get_log "$1" "$first" 16 || break; done |
+		LC_ALL=C tr -c '!-~' ' ' | fold -w 1024 | cut -c 257-768 |
+		awk -v count=$count 'NF == 2 { all = all $1 " " $2 "\n"; n++ } END { if (n == count) printf "%s", all }'
+}
+
 read_discovery_log() {
 	name=$(add_controller nqn.2014-08.org.nvmexpress.discovery "$1" 8009) || return
-	timeout 10 nvme discover --device="$name" --transport=tcp --traddr="$1" --trsvcid=8009 </dev/null || :
+	list_entries "$name" || :
 	delete_controller "/sys/class/nvme/$name"
 }
 
@@ -88,7 +102,7 @@ ask_portals() {
 		[ "$action" = install ] || host=any
 		case "${asked-} " in *" $source/$host "*) continue ;; esac
 		! read_discovery_log "$address" || asked="${asked-} $source/$host"
-	done | awk '$1 == "subnqn:" { nqn = $2 } $1 == "traddr:" { print nqn, $2 }'
+	done
 }
 
 # Prints "UUID SUBSYSTEM ADDRESS" for each path. Routers are used only for lack of a second path.

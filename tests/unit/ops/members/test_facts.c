@@ -27,7 +27,7 @@ void __wrap_waiting_list(struct waiting_list *out, const char *run_dir, const ch
 
 static void a_standby_that_waits_for_a_promotion_runs(void **state)
 {
-	static struct site s = {.conf.run_dir = "/nonexistent"};
+	static struct site s = {.conf.run_dir = "/nonexistent", .cl.conf = &s.conf};
 	struct facts f = {0};
 	json_auto_t *report = facts_collect(&s, &f);
 	const struct host_view h = {.report = report};

@@ -170,7 +170,7 @@ static int load_ca(const char *path, SSL_CTX *ctx, struct tls_expiry *expiry, ch
 	return err ? err : valid ? 0 : -EINVAL;
 }
 
-int tls_load_certificates(char path[TLS_FILES][PATH_MAX], bool verify, SSL_CTX *ctx,
+int tls_load_certificates(char (*path)[PATH_MAX], bool verify, SSL_CTX *ctx,
 			  struct tls_expiry expiry[TLS_FILES], char *why)
 {
 	int err = load_chain(path[TLS_FILE_CERTIFICATE], ctx, &expiry[TLS_FILE_CERTIFICATE], why);

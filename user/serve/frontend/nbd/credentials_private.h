@@ -23,7 +23,7 @@ bool tls_pem_close(BIO *b, char *text);
 /* -EINVAL, and "PATH WHAT" in `why`. */
 int tls_file_refuse(char *why, const char *path, const char *what);
 /* Certificates, by enum tls_file, into ctx; verify: clients need one, too. */
-int tls_load_certificates(char path[TLS_FILES][PATH_MAX], bool verify, SSL_CTX *ctx,
+int tls_load_certificates(char (*path)[PATH_MAX], bool verify, SSL_CTX *ctx,
 			  struct tls_expiry expiry[TLS_FILES], char *why);
 /* The CRLs of a file into ctx, for tls_check_revocation. */
 int tls_load_crls(const char *path, SSL_CTX *ctx, struct tls_expiry *expiry, char *why);

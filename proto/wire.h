@@ -55,7 +55,7 @@
 #define XBD_EPOCH_MAX	    ((1u << 24) - 1)
 #define XBD_VER(epoch, seq) (((__u64)(epoch) << XBD_SEQ_BITS) | (__u64)(seq))
 #define XBD_VER_EPOCH(ver)  ((__u32)((ver) >> XBD_SEQ_BITS))
-#define XBD_VER_SEQ(ver)    ((ver)&XBD_SEQ_MAX)
+#define XBD_VER_SEQ(ver)    ((ver) & XBD_SEQ_MAX)
 
 /*
  * X(NAME, value, to_store, body rule, text). to_store: 1 = a storage node receives it. Body rules:
@@ -232,7 +232,7 @@ struct xbd_hdr {
 #define XBD_STAMP_MASK	  ((1ull << XBD_STAMP_BITS) - 1)
 #define XBD_STATUS(stamp) ((__u8)((stamp) >> XBD_STAMP_BITS))
 #define XBD_STAMP(stamp, status)                                                                   \
-	(((__u64)(stamp)&XBD_STAMP_MASK) | (__u64)(status) << XBD_STAMP_BITS)
+	(((__u64)(stamp) & XBD_STAMP_MASK) | (__u64)(status) << XBD_STAMP_BITS)
 
 /*
  * A key id with this bit seals: body and checksum are encrypted and authenticated together with the

@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-FORMATTER_VERSION = 14
 TIDY_BASELINE = "41d2e7e472f80ee1aace1bc3f72c6dd57c09c3b7"  # all of it has passed clang-tidy and shellcheck
 BASELINE_AGE_MAX = 100  # commits
 
@@ -38,18 +37,6 @@ def run_tool(rule: str, command: list[str], pattern: str, once_per_file: bool = 
             for path, line, what in sorted(hits)]
 
 
-def find_formatter() -> str | None:
-    """Each version of clang-format has a taste of its own: the sources follow one of them."""
-    for name in (f"clang-format-{FORMATTER_VERSION}", "clang-format"):
-        if not shutil.which(name):
-            continue
-        said = subprocess.run([name, "--version"], capture_output=True, text=True, check=False).stdout
-        if re.search(rf"version {FORMATTER_VERSION}\.", said):
-            return name
-    print(f"lint: clang-format {FORMATTER_VERSION} is not installed: C formatting is not checked")
-    return None
-
-
 def check_python(files: list[str], texts: dict[str, str]) -> list[Finding]:
     """pyflakes over the files; type annotations and mypy for what is no test."""
     python = [f for f in texts if f.endswith(".py") or re.match(r"#!.*\bpython3\b", texts[f])]
@@ -69,10 +56,9 @@ def check_tools(files: list[str], texts: dict[str, str], only_changed: bool) -> 
     findings = run_tool("shellcheck", ["shellcheck", "-x", "-a", "-f", "gcc", *shell],
                         r"^([^:\n]+):(\d+):\d+: (.*)$") if shell else []
     findings += check_python(files, texts)
-    formatter = find_formatter()
     c_files = [f for f in files if f.endswith((".c", ".h"))]
-    if formatter and c_files:
-        findings += run_tool(formatter, [formatter, "--dry-run", "--Werror", *c_files],
+    if c_files:
+        findings += run_tool("clang-format", ["clang-format-22", "--dry-run", "--Werror", *c_files],
                              r"^([^:\n]+):(\d+):\d+: (?:error|warning): (.*)$", once_per_file=True)
     return findings
 
@@ -168,6 +154,8 @@ def run_clang_tidy(build: str, files: list[str]) -> list[Finding]:
         # Tests compile parts of the product again. clang-tidy would check a file once for each command.
         commands = {os.path.relpath(os.path.realpath(os.path.join(c["directory"], c["file"])), os.path.realpath(TREE)): c
                     for c in reversed(json.load(f))}
+    for c in commands.values():
+        c["command"] = c["command"].replace(" -fzero-init-padding-bits=all", "")  # only GCC knows it
     names = [f for f in files if f in commands]
     # Tests have a configuration of their own, and one run of clang-tidy mixes them up.
     kinds = [f for f in names if f.startswith("tests/")], [f for f in names if not f.startswith("tests/")]
@@ -177,7 +165,7 @@ def run_clang_tidy(build: str, files: list[str]) -> list[Finding]:
     budget = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000")]
 
     def run(batch: list[str]) -> list[Finding]:
-        return run_tool("clang-tidy", ["clang-tidy", "-p", database, "--quiet", *budget, *batch],
+        return run_tool("clang-tidy", ["clang-tidy-22", "-p", database, "--quiet", *budget, *batch],
                         r"^([^:\n]+):(\d+):\d+: (?:error|warning): (.*)$")
 
     def find_in_tree(finding: Finding) -> Finding:

@@ -29,7 +29,7 @@ static struct {
 	uint64_t deadline_ns; /* the earliest of the idle processes */
 	unsigned idle;	      /* processes in a row that had nothing to do */
 	unsigned marks;
-} * shared;
+} *shared;
 
 static int pipe_in, pipe_out, map = -1;
 static unsigned members, marks;

@@ -53,7 +53,7 @@ static inline void need_bpf(void)
 	attr.prog_type = BPF_PROG_TYPE_XDP;
 	attr.insns = (uintptr_t)pass;
 	attr.insn_cnt = 2;
-	attr.license = (uintptr_t) "GPL";
+	attr.license = (uintptr_t)"GPL";
 	fd = syscall(SYS_bpf, BPF_PROG_LOAD, &attr, sizeof(attr));
 	if (fd < 0) {
 		printf("skipped: this machine loads no XDP program: %s\n", strerror(errno));

@@ -74,7 +74,7 @@ static bool load(void)
 	skel = ackagg_bpf__open();
 	if (!skel)
 		return false;
-	ackagg_crc_table((uint32_t(*)[256])skel->rodata->crc_table);
+	ackagg_crc_table((uint32_t (*)[256])skel->rodata->crc_table);
 	if (ackagg_bpf__load(skel))
 		return false;
 	shared = mmap(NULL, XBD_ACKAGG_SLOTS * sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED,

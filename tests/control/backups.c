@@ -109,8 +109,8 @@ static void write_blocks(unsigned n)
 
 		*s = s[-1];
 		s->value[v][block] = chance(20) ? 0 : m.nstates;
-		transfer(m.export[v] -> port, s -> value[v][block] ? BLK_WRITE : BLK_TRIM, block,
-			 s -> value[v][block]);
+		transfer(m.export[v]->port, s->value[v][block] ? BLK_WRITE : BLK_TRIM, block,
+			 s->value[v][block]);
 		s->since_s = now_s();
 	}
 }

@@ -58,7 +58,7 @@ static struct shared {
 		_Atomic uint64_t count;
 	} events[KINDS_MAX];
 	struct worker workers[JOBS_MAX];
-} * shared;
+} *shared;
 
 static struct {
 	const char *name;

@@ -13,10 +13,7 @@
 #define DISK_D	"/disks/d"
 #define PART(n) DISK_D #n
 
-#define NEW_FILE(name)                                                                             \
-	{                                                                                          \
-		name, DISK_BYTES, .quick = true                                                    \
-	}
+#define NEW_FILE(name) {name, DISK_BYTES, .quick = true}
 
 struct join_command {
 	/* "node join", if it has a path. */

@@ -94,7 +94,7 @@ extern struct world world;
 #define FOR_NODES(n)	for (struct node *n = world.node; (n) < world.node + world.nnodes; (n)++)
 #define FOR_VOLUMES(v)                                                                             \
 	for (struct meta_volume *v = world.volume; (v) < world.volume + VOLUMES; (v)++)
-#define VOLUME_BIT(v) (1u << ((v)-world.volume))
+#define VOLUME_BIT(v) (1u << ((v) - world.volume))
 
 /* main.c */
 extern char scratch_directory[];

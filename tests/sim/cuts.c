@@ -178,7 +178,7 @@ void cuts_note_list(struct mdisk *d, unsigned shard)
 			note_seal(d, c);
 			continue;
 		}
-		c->whole &= (uint8_t) ~(1u << d->host);
+		c->whole &= (uint8_t)~(1u << d->host);
 		c->lost += erratic_has_struck(d);
 		check_copies(s, c, d->host);
 	}
@@ -328,7 +328,7 @@ void cuts_note_loss(struct sim *s, uint8_t node)
 	FOR_KNOWN_CUTS(s, c)
 	{
 		c->lost += c->whole >> node & 1;
-		c->whole &= (uint8_t) ~(1u << node);
+		c->whole &= (uint8_t)~(1u << node);
 	}
 }
 

@@ -4,7 +4,7 @@
 #include "sim.h"
 
 #define MAKE_LANE(port, p) ((uint32_t)(port) << 5 | (p).socket << 2 | (p).address)
-#define PATH_OF(lane)	   ((struct path){(lane) >> 2 & 7, (lane)&3})
+#define PATH_OF(lane)	   ((struct path){(lane) >> 2 & 7, (lane) & 3})
 #define PORT_OF(lane)	   ((lane) >> 5)
 /* The arg of an event: 0 = the links change; else the reply to a probe. */
 #define MAKE_REPLY(lane, node, asks_who) ((lane) << 4 | (node) << 1 | (asks_who))

@@ -15,7 +15,7 @@
 #define UUID_WORD  (offsetof(struct fmt_super, uuid) / 8)
 #define SEED_WORD  (offsetof(struct fmt_super, seed) / 8)
 
-_Static_assert((uint64_t)(ODD *INVERSE) == 1, "inverse");
+_Static_assert((uint64_t)(ODD * INVERSE) == 1, "inverse");
 
 void pattern_init(struct pattern *p, struct arena *a, uint32_t blocks, uint32_t ids)
 {

@@ -25,7 +25,7 @@ struct pattern {
 	struct pattern_write {
 		uint32_t number; /* in its content */
 		uint32_t older;	 /* ID of the block's previous write */
-	} * write;		 /* by ID */
+	} *write;		 /* by ID */
 	uint32_t *newest;	 /* ID, by block */
 };
 

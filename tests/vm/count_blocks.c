@@ -30,7 +30,7 @@ static struct {
 	uint64_t runs[BLOCKS_MAX];
 	uint64_t address[BLOCKS_MAX];
 	uint64_t instructions[BLOCKS_MAX];
-} * table;
+} *table;
 
 static void count_run(unsigned cpu, void *runs)
 {

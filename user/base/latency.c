@@ -15,7 +15,7 @@ void latency_count(struct latencies *l, enum latency_operation op, uint64_t ns)
 	if (op >= LATENCY_OPERATION_END)
 		return;
 	while (class < LATENCY_BOUNDS && ns > latency_bound_ns[class])
-		class ++;
+		class++;
 	l->of[op].sum_ns += ns;
 	l->of[op].count[class]++;
 }

@@ -85,7 +85,7 @@ int cli_json(struct cli *c, json_t *o);
 
 /* Sets *size if --sector-size is given. 0, or CMD_USAGE after a message. */
 int cli_read_sector_size(struct cli *c, uint32_t *size);
-#define BYTES(blocks) ((json_int_t)(blocks)*XBD_BLOCK_SIZE)
+#define BYTES(blocks) ((json_int_t)(blocks) * XBD_BLOCK_SIZE)
 /* Null if negative, which means unknown. */
 json_t *number_json(int64_t n);
 

@@ -76,14 +76,8 @@ const struct cmd_opt cmd_xbdd_opts[] = {
 	{NULL},
 };
 
-#define ARG(name, complete)                                                                        \
-	{                                                                                          \
-		name, false, COMPLETE_##complete                                                   \
-	}
-#define OPTIONAL(name, complete)                                                                   \
-	{                                                                                          \
-		name, true, COMPLETE_##complete                                                    \
-	}
+#define ARG(name, complete)	 {name, false, COMPLETE_##complete}
+#define OPTIONAL(name, complete) {name, true, COMPLETE_##complete}
 enum { TEXT, JSON, ALIAS };
 
 const struct cmd cmd_table[CMD_ID_END] = {

@@ -299,9 +299,9 @@ struct ioengine_ops ioengine = {
 	.commit = send_requests,
 	.getevents = wait_for_ends,
 	.event = get_ended,
-	.errdetails = _Generic(ioengine.errdetails, char *(*)(struct io_u *)
-			       : explain_error, default
-			       : explain_error_of_job),
+	.errdetails = _Generic(ioengine.errdetails,
+		char *(*)(struct io_u *): explain_error,
+		default: explain_error_of_job),
 	.open_file = do_nothing,
 	.close_file = do_nothing,
 	.invalidate = do_nothing,

@@ -22,7 +22,7 @@ static PER_SEED uint64_t login_ends[LOGINS_MAX];
 static PER_SEED struct connection {
 	struct connection *next;
 	const char *path;
-} * connections;
+} *connections;
 
 void link_set_sshd(unsigned host, enum sshd_state state)
 {

@@ -20,7 +20,7 @@ static void offer_kind(void *ctx, const char *kind)
 }
 
 /* `line`: the words behind "xbd", separated by blanks; what is offered first, and what is not. */
-static void offers(const char *line, const char *want, const char * not )
+static void offers(const char *line, const char *want, const char *not)
 {
 	static char copy[200]; /* the completion points into it */
 	char *words[WORDS_MAX], *text, *at = copy;
@@ -37,8 +37,8 @@ static void offers(const char *line, const char *want, const char * not )
 	fclose(comp.f);
 	if (strncmp(text, want, strlen(want)))
 		fail_msg("\"%s\": wanted\n%sgot\n%s", line, want, text);
-	if (not &&strstr(text, not ))
-		fail_msg("\"%s\": %s is offered", line, not );
+	if (not && strstr(text, not))
+		fail_msg("\"%s\": %s is offered", line, not);
 	free(text);
 }
 

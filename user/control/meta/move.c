@@ -112,8 +112,8 @@ bool meta_move_end(struct meta_shard *s, const char *from, const char *to)
 	if (!meta_move_slots(s, from, to, &out, &in))
 		return false;
 	s->member[out] = (struct meta_member){.node = ""};
-	s->joining &= (uint8_t) ~(1u << in);
-	s->leaving &= (uint8_t) ~(1u << out);
+	s->joining &= (uint8_t)~(1u << in);
+	s->leaving &= (uint8_t)~(1u << out);
 	return true;
 }
 

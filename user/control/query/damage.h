@@ -24,7 +24,7 @@ struct damage_search {
 struct lost_blocks {
 	struct lost_region {
 		uint64_t first, blocks; /* its first block in the volume; bits */
-	} * at;				/* ascending */
+	} *at;				/* ascending */
 	size_t n;
 	struct ranges ranges;
 	bool has_inherited;

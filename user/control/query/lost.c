@@ -78,7 +78,7 @@ uint8_t lost_find_emptied(const struct copies *c, uint32_t shard)
 		return 0;
 	META_MEMBERS (s, k)
 		if (!uuid_same_store(&c->of[shard][k].name, &s->member[k].store))
-			slots &= (uint8_t) ~(1u << k);
+			slots &= (uint8_t)~(1u << k);
 	for (uint32_t i = 0; slots && i < c->v->nshards; i++)
 		if (may_be_held(c, i))
 			return slots;

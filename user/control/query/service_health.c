@@ -145,7 +145,7 @@ static enum verdict check_workers(struct check *c)
 	int found = scandir(c->conf->run_dir, &e, is_worker_socket, versionsort);
 	unsigned n = found > 0 ? (unsigned)found : 0;
 	struct admin_question *q;
-	char(*paths)[PATH_BYTES];
+	char (*paths)[PATH_BYTES];
 	enum verdict verdict;
 
 	if (found < 0)

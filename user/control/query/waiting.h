@@ -24,7 +24,7 @@ struct waiting_list {
 	struct waiting_export {
 		char name[XBD_NAME_MAX + 1], why[1200];
 		bool standby;
-	} * at; /* the caller frees it */
+	} *at; /* the caller frees it */
 	size_t n;
 };
 

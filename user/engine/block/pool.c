@@ -33,9 +33,8 @@ static bool grow_class(struct blk_pool *p, unsigned class)
 		return false;
 	for (size_t n = min_u64(c->committed - c->made, STEP_BYTES / bytes); n > 0;
 	     n--, c->made++) {
-		c->parts[c->made] = (struct blk_part){.pool = p,
-						      .class = (uint8_t) class,
-						      .buffer = c->buffers + c->made * bytes};
+		c->parts[c->made] = (struct blk_part){
+			.pool = p, .class = (uint8_t)class, .buffer = c->buffers + c->made * bytes};
 		list_append(&c->free, &c->parts[c->made].link);
 	}
 	return true;

@@ -11,7 +11,7 @@
 
 #define HUNG_MS			     10000 /* then only a hung disk keeps a daemon silent */
 #define DISK_TEXT_MAX		     480
-#define VERSION(major, minor, patch) (((major)*1000l + (minor)) * 1000 + (patch))
+#define VERSION(major, minor, patch) (((major) * 1000l + (minor)) * 1000 + (patch))
 
 const char *const host_state_words[] = {
 	[HOST_UP] = "up", [HOST_DOWN] = "down", [HOST_UNKNOWN] = "unknown"};

@@ -178,7 +178,7 @@ bool notify_record_merge(struct notify_record *r, const json_t *other)
 	};
 
 	if (new.at_s < 0 || new.number < r->number ||
-	    (new.number == r->number &&new.at_s <= r->at_s) ||
+	    (new.number == r->number && new.at_s <= r->at_s) ||
 	    !decode_set(get_text(other, "major"), &new.major) ||
 	    !decode_set(get_text(other, "minor"), &new.minor) ||
 	    !decode_set(get_text(other, "recent"), &new.recent))

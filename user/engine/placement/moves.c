@@ -79,7 +79,7 @@ static uint8_t find_complete(const struct plan *p, const struct place_shard *s)
 
 	FOR_COPIES (s, k)
 		up |= (uint8_t)((p->stores[s->store[k]].state == PLACE_UP) << k);
-	return up & (uint8_t) ~(s->lacking | s->adding);
+	return up & (uint8_t)~(s->lacking | s->adding);
 }
 
 static void add_step(struct plan *p, const struct place_shard *s, uint32_t copy, uint32_t to,

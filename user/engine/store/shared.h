@@ -84,7 +84,7 @@ static inline struct shared_tables shared_lay_out(void *memory, uint32_t frames)
 
 	t.gate = (uint64_t *)((char *)memory + FMT_PAGE);
 	t.frame = (struct shared_frame *)(t.gate + XBD_SHARDS_MAX);
-	t.bucket = (uint32_t(*)[SHARED_WAYS])(t.frame + frames);
+	t.bucket = (uint32_t (*)[SHARED_WAYS])(t.frame + frames);
 	t.page = (struct fmt_table *)((char *)memory + shared_pages_at(frames));
 	return t;
 }

@@ -95,8 +95,8 @@ static void draw_legend(FILE *f, double y)
 
 void trace_svg(FILE *f, const struct trace_picture *p)
 {
-	static const char *const names[] = {
-		[XBD_TRACE_READ] = "Reads", [XBD_TRACE_WRITE] = "Writes"};
+	static const char *const names[] = {[XBD_TRACE_READ] = "Reads",
+					    [XBD_TRACE_WRITE] = "Writes"};
 	double height = CHART_TOP, y = CHART_TOP;
 
 	for (unsigned w = 0; w < XBD_TRACE_WAYS; w++)

@@ -7,7 +7,7 @@
 
 #define VERSION_TEXT_MAX 32
 
-#define VERSION(major, minor, patch) ((major)*1000000u + (minor)*1000u + (patch))
+#define VERSION(major, minor, patch) ((major) * 1000000u + (minor) * 1000u + (patch))
 
 /* Of a text that begins like "3.5.16"; 0 = it does not. */
 unsigned version_parse(const char *text);

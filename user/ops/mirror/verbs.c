@@ -288,7 +288,7 @@ static int accept_offer(struct server *v)
 
 int server_handle(struct server *v)
 {
-	static int (*const steps[VERBS])(struct server * v) = {
+	static int (*const steps[VERBS])(struct server *v) = {
 		[VERB_BEGIN] = begin_round,	[VERB_STREAM] = receive_stream,
 		[VERB_COMMIT] = commit_round,	[VERB_OFFER] = accept_offer,
 		[VERB_LINK] = handle_snapshot,	[VERB_PREPARE] = handle_snapshot,

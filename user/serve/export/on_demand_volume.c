@@ -69,7 +69,7 @@ void on_demand_end(void *link, struct worker_volume *v, int err)
 				     .has_device = v->worker->daemon.stopping &&
 						   device_list(v->label, &device, 1),
 				     .refusal = for_new,
-				     .error = (uint64_t) - (v->look_up->err ?: err)},
+				     .error = (uint64_t)-(v->look_up->err ?: err)},
 		       NULL);
 	end_naming(d);
 	loop_task_cancel(&d->task);

@@ -33,8 +33,8 @@ struct typed {
 };
 
 /* A text that went on over lines has probably lost its closing quote: all else follows from it. */
-static int __attribute__((format(printf, 3, 4)))
-fail(struct typed *t, unsigned line, const char *fmt, ...)
+static int __attribute__((format(printf, 3, 4))) fail(struct typed *t, unsigned line,
+						      const char *fmt, ...)
 {
 	va_list ap;
 

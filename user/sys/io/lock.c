@@ -18,7 +18,7 @@
 #include "sys/io/foreign.h"
 
 #define PAUSE_MS 10u
-#define NO_GROUP ((gid_t)-1)
+#define NO_GROUP ((gid_t) - 1)
 
 /* Besides root and this process's user. */
 struct parties {

@@ -6,7 +6,7 @@
 
 #include "world.h"
 
-#define HOME(i) ((i)*100ull * BLOCK)
+#define HOME(i) ((i) * 100ull * BLOCK)
 
 static void fill(struct world *w)
 {

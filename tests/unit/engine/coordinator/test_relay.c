@@ -336,7 +336,7 @@ static void nodes_that_reach_nobody_delay_no_write(void **state)
 	struct world *w = *state;
 
 	for (uint32_t i = 0; i < NODES; i++)
-		w->store[i].cut = (uint8_t) ~(1u << i);
+		w->store[i].cut = (uint8_t)~(1u << i);
 	write_for(w, 2000);
 	assert_in_range(world_counters(w)->relayed, 6, 6 * 9);
 	for (uint32_t i = 0; i < NODES * NODES; i++)

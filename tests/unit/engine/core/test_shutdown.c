@@ -17,7 +17,7 @@
 #define BOOT	(1000 * NS_S)
 #define NEVER	(100000 * NS_S)
 #define TIMEOUT (300 * NS_S)
-#define AT(s)	(BOOT + (s)*NS_S)
+#define AT(s)	(BOOT + (s) * NS_S)
 
 /* A time of 0 means never. */
 struct host {

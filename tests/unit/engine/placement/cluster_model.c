@@ -138,7 +138,7 @@ static void continue_move(struct model *m, struct place_shard *s, uint32_t k)
 	m->store[s->store[k]].filled -= s->has[k];
 	s->store[k] = s->target;
 	s->has[k] = s->data;
-	s->lacking &= (uint8_t) ~(1u << k);
+	s->lacking &= (uint8_t)~(1u << k);
 	s->leaving = 0;
 }
 
@@ -149,7 +149,7 @@ static void take_step(struct model *m, const struct place_move *step)
 
 	if (step->why == PLACE_REASON_REPAIR) {
 		if (fill(m, s, step->to, &s->has[k]))
-			s->lacking &= (uint8_t) ~(1u << k);
+			s->lacking &= (uint8_t)~(1u << k);
 	} else if (step->why == PLACE_REASON_DROP) {
 		drop(m, s, k);
 	} else if (step->why == PLACE_REASON_CANCEL) {
@@ -190,7 +190,7 @@ static void observe(struct model *m)
 		FOR_COPIES (s, k) {
 			m->store[s->leaving >> k & 1 ? s->target : s->store[k]].used += s->blocks;
 			if (m->seen[s->store[k]].sign != PLACE_WORKS) /* nobody can tell */
-				s->lacking &= (uint8_t) ~(1u << k);
+				s->lacking &= (uint8_t)~(1u << k);
 		}
 		s->frozen = count_good(m, s) <= (s->copies - !!s->adding) / 2 && !s->lacking;
 	}

@@ -337,10 +337,7 @@ static bool a_repaired_cut_is_no_longer_damaged(void)
 	return !store_has_damaged_history(rig.st, BUSY);
 }
 
-#define SCENARIO(f, openings, rule)                                                                \
-	{                                                                                          \
-#f, f, openings, #rule                                                             \
-	}
+#define SCENARIO(f, openings, rule) {#f, f, openings, #rule}
 static struct scenario {
 	const char *name;
 	bool (*goes_well)(void);

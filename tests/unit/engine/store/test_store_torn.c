@@ -321,10 +321,7 @@ static bool a_view_returns_no_data_of_the_slots_next_block(void)
 	return read_beside_reuse(CUT);
 }
 
-#define SCENARIO(f, openings, rule)                                                                \
-	{                                                                                          \
-#f, f, openings, rule                                                              \
-	}
+#define SCENARIO(f, openings, rule) {#f, f, openings, rule}
 
 static struct scenario {
 	const char *name;

@@ -18,7 +18,7 @@
 static const struct nic {
 	const char *address;
 	uint32_t speed;
-} * nics;
+} *nics;
 static char note[CLUSTER_WHY_MAX];
 
 MOCK(void, inventory_read_cards, struct inventory *inv, const char *root)

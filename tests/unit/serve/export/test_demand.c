@@ -15,7 +15,7 @@
 /* What the event yields after so many seconds. The facts begin with the phase. */
 #define EXPECT(d, seconds, event, action, ...)                                                     \
 	assert_int_equal(demand_step(d, DEMAND_##event, &(struct demand_facts){__VA_ARGS__},       \
-				     START_NS + (seconds)*NS_S),                                   \
+				     START_NS + (seconds) * NS_S),                                 \
 			 DEMAND_##action)
 #define FRESH (&(struct demand){.used_ns = START_NS})
 

@@ -100,7 +100,7 @@ void co_cuts_note_repair(struct co_shard *sh, uint8_t slot)
 
 void co_cuts_order(struct co_shard *sh, uint8_t *due, uint8_t slots)
 {
-	slots &= (uint8_t) ~*due;
+	slots &= (uint8_t)~*due;
 	*due |= slots;
 	FOR_BITS (i, slots) {
 		sh->history.sync[i].has_work = true;

@@ -13,7 +13,7 @@ static struct torn_note find_note(const struct co_shard *sh, unsigned slot, uint
 
 uint8_t co_torn_find_needed(const struct co_shard *sh, const struct xbd_record *rec, uint8_t here)
 {
-	uint8_t absent = rec->d_mask & (uint8_t) ~(here | sh->members.lost);
+	uint8_t absent = rec->d_mask & (uint8_t)~(here | sh->members.lost);
 	unsigned torn = 0;
 
 	FOR_BITS (i, rec->d_mask & here)

@@ -11,7 +11,7 @@
 /* Slots that were sent the write, and have neither acknowledged it nor been left out. */
 static inline uint8_t co_inflight_missing(const struct co_op *op)
 {
-	return op->write.sent & (uint8_t) ~(op->write.acked | op->write.lagged);
+	return op->write.sent & (uint8_t)~(op->write.acked | op->write.lagged);
 }
 
 /* The write gets the next version, and is the newest in flight. */

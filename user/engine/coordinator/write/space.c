@@ -200,7 +200,7 @@ bool co_space_waits_for(struct co_op *op, uint8_t slot)
 {
 	struct co_shard *sh = op->sh;
 	uint8_t votes = co_slots_counting(sh), there = votes & co_slots_usable(sh);
-	uint8_t able = there & (uint8_t) ~(op->write.refused | bit8(slot));
+	uint8_t able = there & (uint8_t)~(op->write.refused | bit8(slot));
 
 	if (op->phase != OP_WRITES || !(votes >> slot & 1))
 		return false;

@@ -204,7 +204,7 @@ static bool start_next(struct store *st)
 static void start_jobs(struct store *st)
 {
 	struct history *h = &st->history;
-	void (*done)(struct store * st, int err) = h->walk.recovered;
+	void (*done)(struct store *st, int err) = h->walk.recovered;
 
 	while (!st->failed && claims_are_counted(st) && h->recount.jobs < JOBS_MAX &&
 	       h->recount.pages < HISTORY_LOAD_PAGES)

@@ -226,7 +226,7 @@ static void visit(struct store *st)
 static void walk_on(struct store *st)
 {
 	struct history_walk *w = &st->history.walk;
-	void (*recovered)(struct store * st, int err) = w->recovered;
+	void (*recovered)(struct store *st, int err) = w->recovered;
 
 	while (may_go_on(st) && (w->sh || begin_shard(st))) {
 		struct cuts *c = w->sh->page.gen == w->gen ? w->sh->cuts : NULL;

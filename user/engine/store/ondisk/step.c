@@ -10,7 +10,7 @@
 static void end_step(struct disk_op *io)
 {
 	struct store *st = io->owner;
-	void (*next)(struct store * st, int res) = st->step.next;
+	void (*next)(struct store *st, int res) = st->step.next;
 
 	if (thin_stall_write(st, io))
 		return;

@@ -162,8 +162,8 @@ static void put_zeroes(struct store *st, uint32_t *head, uint32_t ext, uint32_t 
 static bool may_replace(const struct cuts *c, const struct delta *d, const struct delta *new)
 {
 	return d->first == new->first && d->count == new->count && !d->always && !new->always &&
-	       d->packed.ver < new->packed.ver &&slot_is_real(delta_entry(d).slot) ==
-		       slot_is_real(delta_entry(new).slot) &&
+	       d->packed.ver < new->packed.ver &&
+	       slot_is_real(delta_entry(d).slot) == slot_is_real(delta_entry(new).slot) &&
 	       !(c && cuts_between(c, d->packed.ver, new->packed.ver));
 }
 

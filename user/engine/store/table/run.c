@@ -53,8 +53,10 @@ uint32_t table_find_run(const struct store *st, const struct shard *sh, uint32_t
  * Replaces entries of one region as long as they are older and undamaged, and frees their slots.
  * Returns how many.
  */
-static inline __attribute__((always_inline)) uint32_t
-replace_older(struct store *st, const struct span *s, struct entry e, const uint32_t *crc)
+static inline __attribute__((always_inline)) uint32_t replace_older(struct store *st,
+								    const struct span *s,
+								    struct entry e,
+								    const uint32_t *crc)
 {
 	uint32_t in = s->page * fmt_entries(st->super) + s->first, n, added = 0, nfreed = 0;
 	uint32_t count = (uint32_t)min_u64(s->count, XBD_REGION_BLOCKS - in % XBD_REGION_BLOCKS);
@@ -87,9 +89,11 @@ replace_older(struct store *st, const struct span *s, struct entry e, const uint
 }
 
 /* Returns how many blocks have changed; 0 = the first one is not the usual case. */
-static inline __attribute__((always_inline)) uint32_t
-write_span(struct store *st, const struct shard *sh, uint32_t block, uint32_t count,
-	   const struct entry *e, const uint32_t *crc)
+static inline __attribute__((always_inline)) uint32_t write_span(struct store *st,
+								 const struct shard *sh,
+								 uint32_t block, uint32_t count,
+								 const struct entry *e,
+								 const uint32_t *crc)
 {
 	const struct span s = find_span(st, sh, block, count);
 	struct extent *x;

@@ -16,7 +16,7 @@ struct nbd_psk {
 		char name[NBD_PSK_USER];
 		uint8_t key[NBD_PSK_KEY];
 		uint32_t len;
-	} * user;
+	} *user;
 	uint32_t n;
 };
 

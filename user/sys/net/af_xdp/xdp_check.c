@@ -22,8 +22,8 @@ static const char *describe_level(enum net_level level)
 }
 
 /* For all daemons of the port. Its owner keeps that over a reboot. */
-static void __attribute__((format(printf, 2, 3)))
-record_fault(const struct xdp_port *port, const char *fmt, ...)
+static void __attribute__((format(printf, 2, 3))) record_fault(const struct xdp_port *port,
+							       const char *fmt, ...)
 {
 	struct xbd_port *state = port->prog->state;
 	enum net_level best = level_below(port->info.level);

@@ -45,7 +45,7 @@ static int load_program(struct ackagg *f, const struct offload_config *cfg)
 	f->skel = ackagg_bpf__open();
 	if (!f->skel)
 		return -errno;
-	ackagg_crc_table((uint32_t(*)[256])f->skel->rodata->crc_table);
+	ackagg_crc_table((uint32_t (*)[256])f->skel->rodata->crc_table);
 	err = bpf_load_skeleton(f->skel->skeleton);
 	if (err)
 		return err;

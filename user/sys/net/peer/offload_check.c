@@ -45,7 +45,7 @@ static bool judge_way(struct offload_check *c, unsigned way)
 		unused ? c->unused_rounds[way] + (c->unused_rounds[way] < UNUSED_MAX) : 0;
 	if (unused ? c->unused_rounds[way] == UNUSED_MAX : is_whole(c, way)) {
 		c->lost[way] = 0;
-		c->broken &= (uint8_t) ~(1u << way);
+		c->broken &= (uint8_t)~(1u << way);
 		return false;
 	}
 	if (unused)

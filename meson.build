@@ -1,15 +1,24 @@
 # SPDX-License-Identifier: BSD-2-Clause
 project('xbd', 'c',
-    version: '0.1.6',
+    version: '0.1.7',
     license: ['BSD-2-Clause', 'GPL-2.0-only'],
     meson_version: '>=1.0.0',
-    default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+    default_options: ['warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
-add_project_arguments(cc.get_supported_arguments([
-    '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
+compiler_check = run_command('scripts/check-compiler', cc.cmd_array(), check: false)
+if compiler_check.returncode() != 0
+    error(compiler_check.stderr().strip())
+endif
+# Debian 12's Meson has no c_std=gnu23.
+add_project_arguments('-std=gnu23', '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
     '-Wpointer-arith', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
-    '-fno-strict-aliasing', '-fno-common', '-fno-semantic-interposition']), language: 'c')
+    '-fno-strict-aliasing', '-fno-semantic-interposition', language: 'c')
+# An initializer must clear padding, and a union beyond its member: such bytes reach disks, packets, the kernel and
+# other processes. clang always clears them.
+if cc.get_id() == 'gcc'
+    add_project_arguments('-fzero-init-padding-bits=all', language: 'c')
+endif
 
 if get_option('probes')
     cc.has_header('sys/sdt.h', required: true)

@@ -1,17 +1,14 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # BPF programs. Each is compiled by clang and comes to its loader as a generated header,
 # NAME.skel.h; no file is needed at run time.
-clang = find_program('clang')
+clang = find_program('clang-22')
 bpftool_search = run_command('../scripts/find-bpftool', check: false)
 if bpftool_search.returncode() != 0
     error(bpftool_search.stderr().strip())
 endif
 bpftool = find_program(bpftool_search.stdout().strip())
-multiarch = run_command(cc.cmd_array(), '-print-multiarch', check: false).stdout().strip()
-if multiarch == '' # clang 19 does not know the option
-    multiarch = host_machine.cpu_family() + '-linux-gnu'
-endif
-bpf_command = [clang, '-target', 'bpf', '-mcpu=v3', '-O2', '-g', '-Wall', '-Wextra', '-Wno-unused-parameter',
+multiarch = host_machine.cpu_family() + '-linux-gnu'
+bpf_command = [clang, '-target', 'bpf', '-std=gnu23', '-mcpu=v3', '-O2', '-g', '-Wall', '-Wextra', '-Wno-unused-parameter',
     '-Wno-missing-field-initializers', '-Wno-address-of-packed-member',
     '-I' + meson.project_source_root(), '-I' + meson.current_source_dir()]
 if get_option('werror')

@@ -52,7 +52,7 @@ SANITIZED = Variant("sanitizer build", f"{BUILD}-asan",
                      "-Ddebug=false"], {}, "sanitized ")
 # These checks take a third of the compile time, and AddressSanitizer reports invalid accesses without them.
 NO_POINTER_CHECKS = " -fno-sanitize=null,alignment,object-size,pointer-overflow"
-FUZZING = Variant("fuzzer build", f"{BUILD}-fuzz", ["--no-werror", "-Dfuzz=true"], {"CC": "clang"})
+FUZZING = Variant("fuzzer build", f"{BUILD}-fuzz", ["--no-werror", "-Dfuzz=true"], {"CC": "clang-22"})
 
 Test = dict[str, Any]
 

@@ -283,7 +283,7 @@ def outside_volume(vm: Machine) -> Iterator[None]:
     with contextlib.ExitStack() as nodes:
         for node, address in NODES.items():
             store = f"{vm.dir}/{node}.store"
-            vm.xbd("node", "init", store, "--size", "300M")
+            vm.xbd("store", "format", store, "--size", "300M")
             nodes.enter_context(started(f"{vm.dir}/{node}", *vm.outside, XBDD, *vm.config, "--name", node, "--store", store,
                                         "--listen", address, "--transport", "udp"))
             vm.xbd("node", "add", node, address, "--host", node)

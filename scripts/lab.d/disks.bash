@@ -84,7 +84,7 @@ disk_create() {
 	else # as --size with --quick, which older releases lack
 		(umask 077 && fallocate -l "$(store_bytes)" "$base.store") || die "cannot create $base.store"
 	fi
-	setup node init "$base.store"
+	setup store format "$base.store"
 	[ -n "$write_cache" ] || disk_is_faulty "$1" || return 0
 	mv "$base.store" "$base.image"
 	disk_is_faulty "$1" || {

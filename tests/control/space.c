@@ -101,7 +101,7 @@ static bool try_background_work(unsigned replicas)
 static void leave_full_stores(struct model_volume *backup, struct model_volume *clone)
 {
 	fill_all(random_below(FILLS), 0);
-	require("no-way-out", start("receive backup --abort"));
+	require("no-way-out", start("receive abort backup"));
 	use_volume("no-way-out", backup, true);
 	require("no-way-out", start("snapshot rollback source@new"));
 	require("no-way-out", start("snapshot delete source@new"));

@@ -332,25 +332,25 @@ static struct command *do_drain(void)
 {
 	const char *node = pick_node();
 
-	return start_plain(format("node drain %s%s", node, maybe(25, " --undo")));
+	return start_plain(format("node %sdrain %s", maybe(25, "un"), node));
 }
 
 static struct command *do_rebalance(void)
 {
-	return start_plain(format("rebalance%s", maybe(20, " --undo")));
+	return start_plain(format("rebalance%s", maybe(20, " cancel")));
 }
 
 static struct command *do_maintenance(void)
 {
 	const char *node = pick_node();
 
-	return start_plain(format("node maintenance %s%s", node, maybe(30, " --end")));
+	return start_plain(format("node %smaintenance %s", maybe(30, "end-"), node));
 }
 
 static struct command *do_pause(void)
 {
 	bool pauses = chance(60);
-	struct command *c = start_plain(pauses ? "manager --pause" : "manager --resume");
+	struct command *c = start_plain(pauses ? "manager pause" : "manager resume");
 
 	c->number = pauses;
 	return c;

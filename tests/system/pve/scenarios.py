@@ -137,7 +137,7 @@ def space_in_an_outage():
     free = pair.call_for_all("status")[1]
     expect(abs(free - last["free"]) < MIB, True, f"{free} bytes free with a node drained and another down")
     one.run(*LAB, "resume", down["name"][-1])
-    one.run("xbd", "node", "drain", "--undo", drained["name"])
+    one.run("xbd", "node", "undrain", drained["name"])
 
 
 def start_before(*daemons):

@@ -97,10 +97,10 @@ refused 1 'no node "n"' volume create v --size 1G --nodes n
 refused 2 'not a numeric IPv4 or IPv6 address' node add n localhost
 refused 1 '(127.0.0.1:1) is unreachable: no xbdd is listening' node add n 127.0.0.1:1
 refused 1 'etcd://h:1' volume list --meta etcd://h:1
-refused 1 'does not exist; use --size' node init "$dir/store"
-refused 1 'No such file or directory' node init "$dir/none/store" --size 64M
+refused 1 'does not exist; use --size' store format "$dir/store"
+refused 1 'No such file or directory' store format "$dir/none/store" --size 64M
 printf 'hello' >"$dir/data"
-refused 1 'already contains data; use --force' node init "$dir/data"
+refused 1 'already contains data; use --force' store format "$dir/data"
 truncate -s 64M "$dir/ext4"
 mkfs.ext4 -q "$dir/ext4"
 refused 1 'already contains ext4; use --force' store format "$dir/ext4"
@@ -118,8 +118,8 @@ ok 'free: ' store info "$dir/a"
 truncate -s 32M "$dir/a"
 refused 1 'the device shrank' store info "$dir/a"
 truncate -s 64M "$dir/a"
-refused 1 'neither a block device nor a file' node init "$dir"
-refused 1 'too small' node init "$dir/small" --size 64K
+refused 1 'neither a block device nor a file' store format "$dir"
+refused 1 'too small' store format "$dir/small" --size 64K
 [ ! -e "$dir/small" ] || {
 	echo "FAIL: a store that could not be made was left behind"
 	bad=1

@@ -86,7 +86,7 @@ refused 'already exists and is not overwritten' key new
 for i in 1 2 3; do
 	many=4096
 	[ $i != 3 ] || many=2 # n3 is soon full
-	ok 'store UUID' node init "$dir/n$i" --size 256M --quick --shards-max $many
+	ok 'store UUID' store format "$dir/n$i" --size 256M --quick --shards-max $many
 	start $i
 	refused 'is named' node add other "$(at $i)"
 	refused 'must be majority or in-sync' volume create v --size 1M --mode sync --nodes "$(at $i)"
@@ -113,7 +113,7 @@ run rebalance cancel || fail 'rebalance cancel fails without moves'
 ok 'is paused' manager pause
 ok '"paused": true' manager status --json
 ok 'continues' manager resume
-ok '"paused": false' manager --dry-run --json
+ok '"paused": false' manager status --json
 ok 'cannot be spared' node maintenance n1 --force --dry-run
 refused '--burst needs a limit' volume set v1 --replicas 2 --burst 5
 ok '"replicas": 3' volume info v1 --json
@@ -207,13 +207,13 @@ ok 'deleted' volume delete v5
 ok '1 replica, 1 shard' volume create v3 --size 10M --replicas 1 --nodes n1
 stop 1
 rm "$dir/n1"
-ok 'store UUID' node init "$dir/n1" --size 256M --quick --shards-max 2
+ok 'store UUID' store format "$dir/n1" --size 256M --quick --shards-max 2
 start 1
 refused 'either its disk was replaced' volume delete v3
 refused 'registered with a different store' node add n1 "$(at 1)"
 ok 'its store differs from the metadata' node info n1
 # The same name on another machine, as clones have it, is no new disk of the node that is known.
-ok 'store UUID' node init "$dir/clone" --size 256M --quick --shards-max 2
+ok 'store UUID' store format "$dir/clone" --size 256M --quick --shards-max 2
 "$xbdd" --run-dir "$dir/run2" --key-file "$dir/key" --name n1 --store "$dir/clone" --listen "$(at 5)" \
 	--transport udp >>"$dir/log5" 2>&1 &
 pid[5]=$!

@@ -58,7 +58,7 @@ def test_capacity_counts_replicas():
 def test_capacity_excludes_drained_nodes():
     xbd("node", "drain", "n3")
     assert d.call("GetCapacity").value == 0
-    subprocess.check_call(["xbd", *CONFIG, "node", "drain", "--undo", "n3"])
+    subprocess.check_call(["xbd", *CONFIG, "node", "undrain", "n3"])
 
 
 def test_bad_requests_create_nothing():

@@ -7,14 +7,18 @@
 
 #include "cmd/table.h"
 
-/* man/commands/NAME.txt. The build turns the texts into C: see man/embed.py. */
-struct cmd_text {
-	const char *more;     /* paragraphs, separated by an empty line; NULL = none */
-	const char *examples; /* one command per line; NULL = none */
-};
+/* man/commands/NAME.txt has paragraphs, an empty line, and an indented example on each line. */
+#define EXAMPLE_INDENT "    "
 
-/* By enum cmd_id; a command without a file has neither. */
-extern const struct cmd_text cmd_texts[CMD_ID_END];
+/* The paragraphs, which the caller frees. NULL = the command has no file. */
+char *cmd_explanation(enum cmd_id id);
+/* The remaining lines; "" = none. */
+const char *cmd_examples(enum cmd_id id);
+
+/* `p` is each example of a command, which ends with a newline. */
+#define FOR_EXAMPLES(p, id)                                                                        \
+	for (const char *p = cmd_examples(id); *p && (p += strlen(EXAMPLE_INDENT));                \
+	     p = strchr(p, '\n') + 1)
 
 /* man/PAGE.in: mdoc, in which a line "@WORD" stands for something that comes from the tables. */
 struct page_text {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/doc.h"
@@ -118,12 +119,13 @@ static void print_topic(FILE *f, const struct cmd_topic *topic)
 
 void doc_command(FILE *f, const struct cmd *cmd)
 {
-	const struct cmd_text *text = &cmd_texts[cmd->id];
+	char *more = cmd_explanation(cmd->id);
 
 	fputs("usage: ", f);
 	doc_usage(f, cmd);
 	fputc('\n', f);
-	print_wrapped(f, text->more ? text->more : cmd->text, 0, 0);
+	print_wrapped(f, more ?: cmd->text, 0, 0);
+	free(more);
 	if (cmd_is_group(cmd->words)) {
 		fputs("\ncommands:\n", f);
 		print_commands(f, cmd->words);
@@ -135,11 +137,10 @@ void doc_command(FILE *f, const struct cmd *cmd)
 	print_former_flags(f, cmd->opts);
 	fputs("\nglobal options:\n", f);
 	print_options(f, cmd_global_opts);
-	if (text->examples) {
+	if (*cmd_examples(cmd->id))
 		fputs("\nexamples:\n", f);
-		for (const char *p = text->examples; *p; p += strcspn(p, "\n"), p += *p == '\n')
-			fprintf(f, "  %.*s\n", (int)strcspn(p, "\n"), p);
-	}
+	FOR_EXAMPLES (p, cmd->id)
+		fprintf(f, "  %.*s\n", (int)strcspn(p, "\n"), p);
 }
 
 bool doc_group(FILE *f, const char *word)

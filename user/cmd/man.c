@@ -124,12 +124,10 @@ static void put_synopsis(FILE *f, const struct cmd *c)
 
 static void put_examples(FILE *f, const struct cmd *c)
 {
-	const char *p = cmd_texts[c->id].examples;
-
-	if (!p)
+	if (!*cmd_examples(c->id))
 		return;
 	fputs(".Sh EXAMPLES\n.Bd -literal -offset indent\n", f);
-	for (; *p; p += strcspn(p, "\n"), p += *p == '\n') {
+	FOR_EXAMPLES (p, c->id) {
 		mdoc_text(f, p, strcspn(p, "\n"));
 		fputc('\n', f);
 	}
@@ -160,7 +158,7 @@ static void put_group_commands(FILE *f, const char *group)
 static void put_command_page(FILE *f, const struct page *p)
 {
 	const struct cmd *c = p->cmd;
-	const char *more = cmd_texts[c->id].more;
+	char *more = cmd_explanation(c->id);
 
 	mdoc_head(f, p->file, c->text);
 	fputs(".Sh SYNOPSIS\n", f);
@@ -170,6 +168,7 @@ static void put_command_page(FILE *f, const struct page *p)
 		mdoc_prose(f, more);
 	else
 		mdoc_sentence(f, c->text);
+	free(more);
 	if (cmd_is_group(c->words)) {
 		fputs(".Pp\nRelated commands:\n", f);
 		put_group_commands(f, c->words);

@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # The texts of --help and the manual pages.
-man_texts = files('man/xbd.1.in', 'man/xbd.conf.5.in', 'man/xbd-findings.7.in', 'man/xbdd.8.in')
 man_pages = ['xbd.1', 'xbd.conf.5', 'xbd-findings.7', 'xbdd.8']
+embed = '(const char[]){\n#embed "man/@0@" suffix(, 0)\n}'
+page_rows = ''
+foreach page : man_pages
+    page_rows += '{"@0@", @1@},\n'.format(page, embed.format(page + '.in'))
+endforeach
+command_rows = ''
 # Each command has a text, and a page: xbd-volume-create.1. So has each group: xbd-volume.1.
 foreach name : [
     'cluster-set', 'cluster-readdress',
@@ -26,19 +31,19 @@ foreach name : [
     'events', 'notify-test', 'notify-send',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
     'node-join', 'node-set', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
-    man_texts += files('man/commands' / name + '.txt')
+    command_rows += '[CMD_@0@] = @1@,\n'.format(name.underscorify(), embed.format('commands' / name + '.txt'))
     foreach page : ['xbd-' + name + '.1', 'xbd-' + name.split('-')[0] + '.1']
         if page not in man_pages
             man_pages += page
         endif
     endforeach
 endforeach
-texts = custom_target('texts', output: 'texts.c', input: [man_texts, 'client/nbd.sh', 'client/nvme.sh'],
-    command: [files('man/embed.py'), '@INPUT@'], capture: true)
+configure_file(output: 'page_texts.h', command: ['printf', '%s', page_rows], capture: true)
+configure_file(output: 'command_texts.h', command: ['printf', '%s', command_rows], capture: true)
 
 # What the tables of commands and settings say, without what the commands do.
-lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', 'parse.c', 'ignored.c', 'table.c', texts,
-    include_directories: inc, dependencies: [config, health])
+lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', 'parse.c', 'ignored.c', 'table.c',
+    'texts.c', c_args: '--embed-dir=' + meson.current_source_dir(), include_directories: inc, dependencies: [config, health])
 cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependencies: [config, health])
 
 commands_src = files(

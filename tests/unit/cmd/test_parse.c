@@ -165,11 +165,11 @@ static void test_table(void **state)
 static void test_examples(void **state)
 {
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
-		const char *p = cmd_texts[i].examples;
-
-		for (; p && *p; p += strcspn(p, "\n"), p += *p == '\n') {
+		FOR_EXAMPLES (p, i) {
 			char text[200];
 
+			assert_memory_equal(p - strlen(EXAMPLE_INDENT), EXAMPLE_INDENT,
+					    strlen(EXAMPLE_INDENT));
 			if (strncmp(p, "xbd ", 4))
 				continue;
 			snprintf(text, sizeof(text), "%.*s", (int)strcspn(p, "\n&|<>") - 4, p + 4);

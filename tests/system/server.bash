@@ -36,10 +36,13 @@ server_prepare() {
 
 # server_add_program NAME [FILE...]: from this machine, with its libraries. The VM has the same Debian.
 server_add_program() {
-	local program file
+	local program file target
 	program=$(command -v "$1")
 	for file in "$program" "${@:2}" $(ldd "$program" | grep -o '/[^ :]*\.so[^ :]*'); do
-		[[ -e $root$file || ! -e $file ]] || install -D "$file" "$root$file"
+		# A library outside the default paths, such as a compiler's libstdc++, would not be found there.
+		target=$file
+		[[ $file = /usr/* || $file = /lib* ]] || target=/usr/lib/${file##*/}
+		[[ -e $root$target || ! -e $file ]] || install -D "$file" "$root$target"
 	done
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Queue, bitmap, minimum and maximum, backoff and error text. */
+/* Queue, bitmap, minimum and maximum, backoff, error text and initializers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -141,6 +141,38 @@ static void foreign_text_becomes_valid_and_printable(void **state)
 	assert_string_equal(text, "?\n\ta??");
 }
 
+union padded {
+	char first;
+	struct {
+		char narrow;
+		uint64_t wide;
+	} second[8];
+};
+
+static __attribute__((noinline)) void soil_stack(void)
+{
+	volatile uint8_t junk[4096];
+
+	for (size_t i = 0; i < sizeof(junk); i++)
+		junk[i] = 0xff;
+}
+
+static __attribute__((noinline)) void check_initializers(void)
+{
+	static const union padded zero;
+	union padded by_first = {0}, by_second = {.second = {{0, 0}}};
+
+	assert_memory_equal(&by_first, &zero, sizeof(zero));
+	assert_memory_equal(&by_second, &zero, sizeof(zero));
+}
+
+/* Such objects go to disks, packets and the kernel. See the compiler's flags in meson.build. */
+static void initializers_clear_unions_and_padding(void **state)
+{
+	soil_stack();
+	check_initializers();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -152,6 +184,7 @@ int main(void)
 		cmocka_unit_test(backoff_doubles_from_the_first_delay_to_the_longest),
 		cmocka_unit_test(a_reason_can_quote_itself_and_is_truncated),
 		cmocka_unit_test(foreign_text_becomes_valid_and_printable),
+		cmocka_unit_test(initializers_clear_unions_and_padding),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

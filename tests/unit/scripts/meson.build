@@ -19,3 +19,4 @@ test('scripts-deps_find_a_bpftool_that_runs', find_program('deps_find_a_bpftool_
     suite: ['unit', 'scripts'])
 test('scripts-archives_have_their_commits_version', find_program('archives_have_their_commits_version.sh'),
     suite: ['unit', 'scripts'])
+test('scripts-an_old_compiler_is_refused', find_program('an_old_compiler_is_refused.sh'), suite: ['unit', 'scripts'])

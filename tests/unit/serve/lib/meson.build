@@ -5,6 +5,7 @@ test('lib-on_loopback', find_program('on_loopback'), args: [xbd, xbdd, test_libr
 test_owners = executable('test_library_owners', 'test_owners.c', include_directories: include_directories('../../../../include'),
     dependencies: dep_cmocka, link_with: libxbd)
 test('lib-owners', find_program('on_loopback'), args: [xbd, xbdd, test_owners], suite: slow_unit, timeout: 120)
+test('lib-headers', find_program('headers_suit_other_languages'), args: libxbd, suite: ['unit', 'scripts'])
 # A checked load, for the system tests.
 executable('xbd-lib-load', 'load.c', include_directories: include_directories('../../../../include'), link_with: libxbd)
 test('lib-bench', find_program('on_loopback'), args: [xbd, xbdd, files('bench')], suite: slow_unit, timeout: 120)

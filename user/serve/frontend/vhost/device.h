@@ -64,7 +64,7 @@ struct vhost_io {
 struct vhost_export {
 	struct blk *blk;
 	struct blk_stats *stats;
-	char serial[VIRTIO_BLK_ID_BYTES];
+	[[gnu::nonstring]] char serial[VIRTIO_BLK_ID_BYTES];
 	/*
 	 * A guest outlives the export. So that the next one can tell whether another host has
 	 * written in between, each writer carries a record of VHOST_WRITER_BYTES. It is saved again

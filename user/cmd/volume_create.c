@@ -2,6 +2,8 @@
 /* volume create, volume clone, volume flatten, volume discard-lost, snapshot rollback */
 #include "cmd/volume.h"
 
+#include <stdckdint.h>
+
 #include "base/sector.h"
 #include "cmd/cluster.h"
 #include "cmd/unit.h"
@@ -16,7 +18,7 @@ int create_check_size(struct cli *c)
 {
 	uint64_t size = cmd_opt_size(&c->line, "size", XBD_BLOCK_SIZE);
 
-	if (size > INT64_MAX - XBD_BLOCK_SIZE + 1)
+	if (ckd_add(&(int64_t){0}, size, XBD_BLOCK_SIZE - 1))
 		return cli_usage(c, "--size: larger than 8 EiB");
 	if (!size || size % SECTOR_SMALL)
 		return cli_usage(

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "platform/csi/parameters.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/rate_limits.h"
@@ -165,6 +166,7 @@ int range_choose(struct call *c, const Csi__Range *range, int64_t least, int64_t
 {
 	int64_t required = range ? range->required_bytes : 0,
 		limit = range ? range->limit_bytes : 0;
+	int64_t rounded;
 
 	*size = 0;
 	if (required < 0 || limit < 0)
@@ -172,8 +174,8 @@ int range_choose(struct call *c, const Csi__Range *range, int64_t least, int64_t
 	required = required > least ? required : least;
 	if (!required)
 		required = limit && limit < DEFAULT_SIZE ? limit / BLOCK * BLOCK : DEFAULT_SIZE;
-	if (required <= INT64_MAX - BLOCK)
-		*size = (required + BLOCK - 1) / BLOCK * BLOCK;
+	if (!ckd_add(&rounded, required, BLOCK - 1))
+		*size = rounded / BLOCK * BLOCK;
 	if (*size && range_contains(range, *size))
 		return GRPC_OK;
 	return FAIL(c, GRPC_OUT_OF_RANGE,

@@ -80,7 +80,7 @@ static int read_move(struct cli *c, struct addresses_given *a)
 	return 0;
 }
 
-/* The agent may be waiting for an etcd that is gone, or be of an older version. */
+/* The agent may be waiting for an etcd that is gone. */
 static int finish_move(struct cli *c, struct site *s)
 {
 	return cli_result(c, unit_start(&c->cluster, "restart", "xbd-agent", NULL))

@@ -13,8 +13,7 @@ static void explain_host(const json_t *reply, const char *name, char why[FORMAT_
 	why[0] = 0;
 	if (!reply)
 		snprintf(why, FORMAT_MAX, "its agent does not respond, and applies this later");
-	else if (get_number(reply, "errno") == EINVAL ||
-		 roster_has_text(json_object_get(reply, "ignored"), name))
+	else if (roster_has_text(json_object_get(reply, "ignored"), name))
 		snprintf(why, FORMAT_MAX, "its version of xbd is too old");
 	else if (*get_text(reply, "error"))
 		snprintf(why, FORMAT_MAX, "%s", get_text(reply, "error"));

@@ -75,15 +75,6 @@ static const char *unix_path(const struct daemon_status *status)
 	return NULL;
 }
 
-/* An export of an older release reports only the UUID. */
-static uint32_t find_sector_size(const struct volume_status *v)
-{
-	struct xbd_uuid uuid = {0};
-
-	(void)xbd_uuid_parse(v->uuid, &uuid);
-	return (uint32_t)v->sector_size ?: sector_size_of(&uuid);
-}
-
 /* The daemon renames its control socket with each handover, so it can be missed once. */
 static int query_export_or_standby(struct cli *c, struct daemon_status **status, bool *is_standby)
 {
@@ -150,7 +141,7 @@ static int find_source(struct cli *c, bool is_shared, struct device_source *s,
 				    .backend = (*status)->backend,
 				    .path = unix_path(*status),
 				    .size = (uint64_t)(*status)->volume.size,
-				    .sector_size = find_sector_size(&(*status)->volume),
+				    .sector_size = (uint32_t)(*status)->volume.sector_size,
 				    .serving = (*status)->serving,
 				    .read_only = (*status)->volume.read_only,
 				    .is_standby = is_standby,
@@ -160,10 +151,6 @@ static int find_source(struct cli *c, bool is_shared, struct device_source *s,
 				 "volume %s is in use by the program %s through libxbd: stop it, "
 				 "then run \"xbd export %s\"",
 				 volume, (*status)->program, volume);
-	if (!*s->export_name || !*s->backend)
-		return cli_error(c, -EOPNOTSUPP,
-				 "the export of volume %s runs an older version: restart it",
-				 volume);
 	if (!is_backend_of(s->backend, volume))
 		return cli_error(c, -EPROTO,
 				 "the export of volume %s reports another volume: restart it",
@@ -237,7 +224,7 @@ static int connect_device(struct cli *c, const struct device_source *s, struct d
 
 	if (err > 0)
 		cli_note("%s", why);
-	if (err >= 0) /* older exports reject it */
+	if (err >= 0)
 		(void)control_export(c, json_pack("{s:s}", "action", "connected"), NULL, why);
 	return err < 0 ? cli_error(c, system_error(err), "%s", why) : 0;
 }
@@ -293,11 +280,6 @@ static int map_shared(struct cli *c, struct device_source s, const struct daemon
 	struct mapped_device d;
 	uint64_t line;
 
-	if (!json_object_get(status->json,
-			     cmd_opt(&c->line, "guest") ? "keeps_device" : "shares_devices"))
-		return cli_error(c, -EOPNOTSUPP,
-				 "the export of volume %s runs an older version: restart it",
-				 s.volume);
 	if (status->device_stale)
 		return cli_error(c, -XBD_EFENCED,
 				 "another host has taken volume %s from its device here: close the "

@@ -44,14 +44,12 @@ static void report_wait(struct cli *c, bool is_open, char reported[CLUSTER_WHY_M
 static bool poll_standby(struct cli *c, bool is_mapped)
 {
 	json_t *reply, *take = json_pack("{s:s, s:b}", "cmd", "take", "if_unused", true);
-	bool is_stale, knows_request;
+	bool is_stale;
 
 	(void)daemon_call(&c->cluster, "standby", c->line.arg[0], "status", &reply);
 	is_stale = daemon_true(reply, "device_stale");
-	knows_request = json_object_get(reply, "device_stale"); /* an older one takes any volume */
 	json_decref(reply);
-	if (!is_mapped && knows_request &&
-	    !daemon_request(&c->cluster, "standby", c->line.arg[0], take, &reply))
+	if (!is_mapped && !daemon_request(&c->cluster, "standby", c->line.arg[0], take, &reply))
 		json_decref(reply);
 	json_decref(take);
 	return is_mapped && is_stale;

@@ -50,22 +50,6 @@ int cmd_volume_resize(struct cli *c)
 			"old_size", (json_int_t)old, "shards", (json_int_t)r.nshards);
 }
 
-/* The images of the CSI driver up to 0.1.3 run the host's xbd, and do not know --no-start. */
-static bool is_run_by_csi(void)
-{
-	char path[32], name[16];
-	bool is_csi;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/comm", (int)getppid());
-	f = fopen(path, "re");
-	if (!f)
-		return false;
-	is_csi = fgets(name, sizeof(name), f) && !strcmp(name, "xbd-csi\n");
-	(void)fclose(f);
-	return is_csi;
-}
-
 /*
  * A host may export volumes without having joined, so an unknown one is only noted. The list also
  * changes if the roster cannot be read, as by a user other than root.
@@ -85,7 +69,7 @@ static int set_standbys(struct cli *c, struct meta_standbys *hosts,
 	is_managed &= !err || err == -XBD_ENOTFOUND;
 	err = is_managed && !has_all ? cli_site_result(c, &s, members_fix_standbys(&s, volume)) : 0;
 	err = err ?: cli_result(c, volume_set_standbys(&c->cluster, volume, hosts, expected));
-	if (err || !is_managed || !hosts->n || cmd_opt(&c->line, "no-start") || is_run_by_csi())
+	if (err || !is_managed || !hosts->n || cmd_opt(&c->line, "no-start"))
 		return err;
 	if (members_start_standbys(&s, volume, has_all))
 		cli_note("%s", s.cl.why);
@@ -231,9 +215,7 @@ static void explain_mirrored_keys(struct cluster *cl, const char *name)
 	else
 		cli_note("install the new key at the other site of its mirror: the next round "
 			 "retires the old key at that site, unless \"xbd status\" there reports "
-			 "MIRROR_OWN_KEYS; with an older release there, run \"xbd volume "
-			 "prune-keys %s\" there after that round",
-			 name);
+			 "MIRROR_OWN_KEYS");
 }
 
 static void explain_backed_up_keys(struct cluster *cl, const char *name)

@@ -11,7 +11,6 @@ my ($version, @call) = map { /(.*)/s } @ARGV;
 if (-e "$ENV{PVE_DIR}/net") { # a lab's host, without systemd
     no warnings 'once';
     $Xbd::Host::FILE_DIR = "$ENV{PVE_DIR}/files";
-    $Xbd::Host::UNIT_DIR = "$ENV{PVE_DIR}/units";
     $Xbd::Config::NODES_DIR = "$ENV{PVE_DIR}/nodes";
 }
 

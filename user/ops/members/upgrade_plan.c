@@ -24,8 +24,7 @@ enum daemon_kind daemon_kind_of(const char *unit)
 		{"xbd-etcd.", DAEMON_ETCD},	  {"xbdd@", DAEMON_NODE},
 		{"xbd-witness@", DAEMON_NODE},	  {"xbd-manager.", DAEMON_MANAGER},
 		{"xbd-metrics.", DAEMON_METRICS}, {"xbd-export@", DAEMON_EXPORT},
-		{"xbd-standby@", DAEMON_EXPORT},  {"xbd-csi-export@", DAEMON_EXPORT},
-		{"xbd-volumes.", DAEMON_EXPORT},
+		{"xbd-standby@", DAEMON_EXPORT},  {"xbd-volumes.", DAEMON_EXPORT},
 	};
 
 	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++)

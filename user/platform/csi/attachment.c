@@ -13,7 +13,7 @@
 #include "sys/io/clock.h"
 
 #define UBLK_GROWS_SINCE "6.16"
-#define RUNNING_UNIT	 "/run/systemd/units/invocation:"
+#define SERVICE		 "xbd-volumes.service"
 #define GROW_TIMEOUT_MS	 10000
 #define GROW_BACKOFF_MS	 250
 
@@ -48,33 +48,12 @@ int attachment_get_volume(struct call *c, const char *id, json_t **info)
 	return status ? GRPC_OK : code;
 }
 
-static int control_unit(struct call *c, const char *verb, const char *unit)
+static int start_service(struct call *c)
 {
-	/* During a shutdown the unit is ordered to stop after the services that may wait for this.
-	 */
-	const char *mode = strcmp(verb, "stop") ? NULL : "--job-mode=ignore-dependencies";
-	int code = run_program(c, RUN_TIMEOUT_S, WORDS("systemctl", verb, unit, mode));
+	int code = run_program(c, RUN_TIMEOUT_S, WORDS("systemctl", "start", SERVICE));
 
-	return code ? FAIL(c, code, "%s; see \"journalctl -u %s\" on the node", c->why, unit) : 0;
-}
-
-/* A volume that a driver up to 0.1.4 has staged keeps its own export until it is unstaged. */
-static int control_older_export(struct call *c, const char *verb, const char *id)
-{
-	char unit[XBD_NAME_MAX + 32], path[sizeof(unit) + sizeof(RUNNING_UNIT)];
-	struct stat st;
-
-	snprintf(unit, sizeof(unit), "xbd-csi-export@%s.service", id);
-	snprintf(path, sizeof(path), RUNNING_UNIT "%s", unit);
-	return lstat(path, &st) ? GRPC_OK : control_unit(c, verb, unit);
-}
-
-static void remove_older_role(const struct call *c, const char *id)
-{
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), "%s/%s.role", c->settings->state_dir, id);
-	(void)unlink(path);
+	return code ? FAIL(c, code, "%s; see \"journalctl -u " SERVICE "\" on the node", c->why)
+		    : 0;
 }
 
 /* option: NULL, "--shared" or "--take-over". A raw volume may be the disk of a VM. */
@@ -104,7 +83,7 @@ static int map_volume(struct call *c, const char *id, const char *option, bool i
 int attachment_open(struct call *c, const char *id, bool is_shared, bool is_raw,
 		    struct block_device *d)
 {
-	int code = control_unit(c, "start", "xbd-volumes.service");
+	int code = start_service(c);
 	bool has_device = attachment_find(id).number;
 
 	if (code)
@@ -131,7 +110,8 @@ int attachment_set_read_only(struct call *c, const struct block_device *d, bool 
 	return code;
 }
 
-int attachment_abort(struct call *c, const char *id)
+/* Without a flush: its users get errors. */
+static int abort_device(struct call *c, const char *id)
 {
 	return attachment_find(id).number ? run_xbd(c, NULL, WORDS("unmap", id, "--force"))
 					  : GRPC_OK;
@@ -154,31 +134,25 @@ static int unmap_volume(struct call *c, const char *id, const struct block_devic
 	int code = attachment_set_read_only(c, d, false) ?: run_xbd(c, NULL, WORDS("unmap", id));
 
 	/* A node that has lost the volume cannot flush, and must not. */
-	return code && has_lost_volume(c->settings, id) ? attachment_abort(c, id) : code;
+	return code && has_lost_volume(c->settings, id) ? abort_device(c, id) : code;
 }
 
 int attachment_close(struct call *c, const char *id)
 {
 	struct block_device d = attachment_find(id);
-	int code = d.number ? unmap_volume(c, id, &d) : GRPC_OK;
 
-	code = code ?: control_older_export(c, "stop", id);
-	if (!code)
-		remove_older_role(c, id);
-	return code;
+	return d.number ? unmap_volume(c, id, &d) : GRPC_OK;
 }
 
 int attachment_grow(struct call *c, const char *id, int64_t size, struct block_device *d)
 {
 	int64_t deadline;
-	int code;
+	int code = GRPC_OK;
 
 	if (d->size >= size)
 		return GRPC_OK;
-	/* In those releases, an NBD connection keeps the size that it started with. */
-	code = d->is_ublk ? GRPC_OK : control_older_export(c, "restart", id);
 	/* Only the owner can resize a device. */
-	if (!code && d->is_shared)
+	if (d->is_shared)
 		code = run_xbd(c, NULL, WORDS("volume", "handover", id));
 	for (deadline = clock_now_ms() + GROW_TIMEOUT_MS; !code; clock_sleep_ms(GROW_BACKOFF_MS)) {
 		if (!attachment_find(id).number)

@@ -28,8 +28,6 @@ int attachment_get_volume(struct call *c, const char *id, json_t **info);
 int attachment_open(struct call *c, const char *id, bool is_shared, bool is_raw,
 		    struct block_device *d);
 int attachment_close(struct call *c, const char *id);
-/* Removes the device, if there is one, without a flush. Its users get errors. */
-int attachment_abort(struct call *c, const char *id);
 /* Makes the device at least this large, while it is in use. */
 int attachment_grow(struct call *c, const char *id, int64_t size, struct block_device *d);
 int attachment_set_read_only(struct call *c, const struct block_device *d, bool is_read_only);

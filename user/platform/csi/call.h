@@ -18,7 +18,6 @@ struct settings {
 	const char *api;	  /* the socket of "kubectl proxy"; NULL = not the host's service */
 	const char *config;	  /* NULL = xbd's default */
 	const char *state_dir;
-	bool is_in_pod; /* --enter-host */
 	bool is_verbose;
 };
 

@@ -222,7 +222,7 @@ int controller_get_volume(struct call *c)
 	condition = volume_condition(info);
 	status.volume_condition = &condition;
 	volume.volume_id = id;
-	volume.topology = host_topology(c);
+	volume.topology = host_topology();
 	volume.capacity_bytes = get_number(info, "size");
 	reply.volume = &volume;
 	reply.status = &status;

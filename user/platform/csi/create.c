@@ -266,7 +266,7 @@ int controller_create(struct call *c)
 		return code;
 	volume.volume_id = n.name.text;
 	volume.capacity_bytes = get_number(info, "size");
-	volume.topology = host_topology(c);
+	volume.topology = host_topology();
 	volume.content_source = r->volume_content_source;
 	reply.volume = &volume;
 	return call_reply(c, &reply.base);

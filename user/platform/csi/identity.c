@@ -42,7 +42,7 @@ int identity_get_capabilities(struct call *c)
 	static const int types[] = {PLUGIN_CONTROLLER_SERVICE, PLUGIN_EXPANSION_ONLINE,
 				    PLUGIN_TOPOLOGY};
 
-	return reply_features(c, types, COUNT(types) - !host_topology(c), &types[1]);
+	return reply_features(c, types, COUNT(types), &types[1]);
 }
 
 int controller_get_capabilities(struct call *c)
@@ -89,7 +89,7 @@ int node_get_info(struct call *c)
 	struct name host;
 	int code = host_get_name(c, &host);
 
-	reply.topology = host_topology(c);
+	reply.topology = host_topology();
 	if (!code && reply.topology)
 		code = host_check_member(c);
 	if (code)

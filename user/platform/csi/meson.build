@@ -28,19 +28,3 @@ install_data('../../../scripts/kubernetes/xbd.yaml', '../../../scripts/kubernete
     install_dir: get_option('datadir') / 'xbd-csi')
 configure_file(input: '../systemd/xbd-csi.service.in', output: 'xbd-csi.service', configuration: unit_paths,
     install: true, install_dir: systemd_dir)
-# For the drivers of older releases, which may run in pods.
-configure_file(input: '../systemd/xbd-export@.service.in', output: 'xbd-csi-export@.service',
-    configuration: unit_paths + {'role': 'CSI export', 'start_timeout': '60',
-        'options': '$XBD_CSI_ROLE --volume-key /run/xbd-csi/keys/',
-        'other_unit': 'xbd-export@%i.service xbd-standby@%i.service',
-        'after_start': '\n'.join([
-            '# The driver replaces this with --standby for a volume that two nodes may have.',
-            'Environment=XBD_CSI_ROLE=--take-over',
-            'EnvironmentFile=-/run/xbd-csi/%i.role',
-            '# Only a node to which the volume is attached may open it; every retry checks that again.',
-            'ExecCondition=+' + unit_paths['bindir'] + '/xbd-csi --may-export %i',
-            '# Again after the backoff.',
-            'ExecStartPre=+' + unit_paths['bindir'] + '/xbd-csi --may-export %i',
-            '# Reconnects the block device, or removes it if another host has used the volume.',
-            'ExecStartPost=-+' + unit_paths['bindir'] + '/xbd map --again %i'])},
-    install: true, install_dir: systemd_dir)

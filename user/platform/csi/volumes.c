@@ -218,7 +218,7 @@ int host_check_member(struct call *c)
  * The value is not the cluster's UUID: a PersistentVolume's node affinity cannot be changed, and
  * must still match at the other site of a mirror.
  */
-Csi__Topology *host_topology(const struct call *c)
+Csi__Topology *host_topology(void)
 {
 	static Csi__Topology topology = CSI__TOPOLOGY__INIT;
 	static Csi__Pair segment = CSI__PAIR__INIT;
@@ -226,7 +226,7 @@ Csi__Topology *host_topology(const struct call *c)
 	segment.key = MEMBER_LABEL;
 	segment.value = "true";
 	topology.segment = &segment;
-	return c->settings->is_in_pod ? NULL : &topology;
+	return &topology;
 }
 
 int host_check_attached(struct call *c, const char *id)

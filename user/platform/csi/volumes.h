@@ -44,8 +44,8 @@ int snapshot_remove(struct call *c, const char *volume, const char *name);
 int host_get_name(struct call *c, struct name *host);
 /* FAILED_PRECONDITION unless this host has joined a cluster. etcd need not respond. */
 int host_check_member(struct call *c);
-/* Of all members and all volumes. NULL in a pod, whose manifest knows no topology. */
-Csi__Topology *host_topology(const struct call *c);
+/* Of all members and all volumes. */
+Csi__Topology *host_topology(void);
 /* FAILED_PRECONDITION unless the volume is attached to this host. */
 int host_check_attached(struct call *c, const char *id);
 

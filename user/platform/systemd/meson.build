@@ -20,7 +20,7 @@ foreach role, words : {
     'standby': {'options': '--wait --standby', 'other_unit': 'xbd-export@%i.service',
         'after_start': '# xbd-reconnect@ resumes a block device once the standby has the volume again.'}}
     configure_file(input: 'xbd-export@.service.in', output: 'xbd-' + role + '@.service',
-        configuration: unit_paths + words + {'role': role, 'start_timeout': 'infinity'},
+        configuration: unit_paths + words + {'role': role},
         install: true, install_dir: systemd_dir)
 endforeach
 foreach helper : ['prepare', 'wait-online']

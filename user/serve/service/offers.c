@@ -155,7 +155,7 @@ static bool name_control_socket(const struct offer *o, bool is_owner, char path[
 /* It starts at boot, runs, or waits for its restart. */
 static bool has_unit(const struct offer *o)
 {
-	static const char *const templates[] = {"export", "standby", "csi-export"};
+	static const char *const templates[] = {"export", "standby"};
 	static const char *const prefixes[] = {"/etc/systemd/system/multi-user.target.wants/",
 					       "/run/systemd/units/invocation:"};
 	char path[PATH_MAX];

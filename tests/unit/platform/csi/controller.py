@@ -180,9 +180,6 @@ def test_class_chooses_the_sector_size():
 
 
 def test_volume_is_attached_to_one_node():
-    def is_attached():
-        return subprocess.call([program, *CONFIG, "--may-export", "a"])
-
     d.call("CreateVolume", **creation("a"))
     here, there = ({"volume_id": "a", "node_id": "xbd/" + host} for host in ("worker1", "worker2"))
     d.refuses("NOT_FOUND", "ControllerPublishVolume", volume_id="a", node_id="other", volume_capability=BLOCK)
@@ -190,10 +187,10 @@ def test_volume_is_attached_to_one_node():
     d.refuses("FAILED_PRECONDITION", "ControllerPublishVolume", "worker1", **there, volume_capability=BLOCK)
     d.refuses("FAILED_PRECONDITION", "DeleteVolume", id="a")
     d.call("ControllerUnpublishVolume", **there)
-    assert is_attached() == 0
+    assert xbd("volume", "standby", "a")["standbys"] == ["worker1"]
     d.twice("ControllerUnpublishVolume", **here)
     d.call("ControllerPublishVolume", **there, volume_capability=BLOCK)
-    assert is_attached() == 1
+    assert xbd("volume", "standby", "a")["standbys"] == ["worker2"]
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "worker2", volume_id="a", staging_target_path=folder,
               volume_capability=BLOCK)
     d.call("ControllerUnpublishVolume", volume_id="a")
@@ -208,7 +205,7 @@ def test_shared_volume_is_attached_to_two_nodes():
         d.twice("ControllerPublishVolume", **attachment(host), volume_capability=SHARED)
     d.refuses("FAILED_PRECONDITION", "ControllerPublishVolume", "two nodes", **attachment("worker3"),
               volume_capability=SHARED)
-    subprocess.check_call([program, *CONFIG, "--may-export", "vm"])
+    assert sorted(xbd("volume", "standby", "vm")["standbys"]) == ["worker1", "worker2"]
     d.twice("ControllerUnpublishVolume", **attachment("worker2"))
     assert xbd("volume", "standby", "vm")["standbys"] == ["worker1"]
     d.call("ControllerUnpublishVolume", volume_id="vm")

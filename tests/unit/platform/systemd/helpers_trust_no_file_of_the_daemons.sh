@@ -23,6 +23,7 @@ for file in passwd group; do mount --bind /run/$file /etc/$file; done
 chown xbd: /run/xbd
 for helper in prepare wait-online; do sed 's,@bindir@,/run/bin,' "$1/$helper.in" >/run/bin/$helper; done
 printf '#!/bin/sh\ncat /run/settings\n' >/run/bin/xbd
+printf '#!/bin/sh\ncat /run/store\n' >/run/bin/xbdd
 printf '#!/bin/sh\ncat /run/systemd-says\n' >/run/bin/systemctl
 printf '#!/bin/sh\n' | tee /run/bin/udevadm >/run/bin/sleep
 chmod +x /run/bin/*
@@ -31,7 +32,8 @@ echo 1 >/run/systemd-says
 echo intact >/run/disks/canary
 
 start_node() {
-	printf 'key_file = "/run/none";\n    store = "%s";\n' "$1" >/run/settings
+	echo 'key_file = "/run/none";' >/run/settings
+	echo "$1" >/run/store
 	timeout 20 prepare xbdd@a.service a 2>&1 || fail "prepare fails with the store $1"
 }
 

@@ -11,23 +11,13 @@ use Xbd::Claims;
 use Xbd::Command qw(list_dir);
 use Xbd::Device;
 use Xbd::Host;
-use Xbd::Names;
 
-our $PID_DIR = '/run/qemu-server';
-
-my sub is_guest_running ($source) {
-    my ($vmid) = $source =~ /\.(?:vm|base)-([0-9]+)-/ or return 0;
-    return -e "$PID_DIR/$vmid.pid" || -d "/sys/fs/cgroup/lxc/$vmid";
-}
-
-my sub remove_unused ($claims, $is_forced = 0) {
-    my $source = $claims->{source};
-    $claims->forget() if Xbd::Device::remove_unused($source) && Xbd::Host::stop_older_unit($source, $is_forced);
+my sub remove_unused ($claims) {
+    $claims->forget() if Xbd::Device::remove_unused($claims->{source});
     return;
 }
 
 sub activate ($source) {
-    Xbd::Claims->acquire($source)->take() if Xbd::Host::depends_on_older_unit($source);
     Xbd::Host::wait_for_cluster(sub { Xbd::Host::offer($source, 1) });
     return;
 }
@@ -44,7 +34,7 @@ sub deactivate ($source) {
 
 # Before a change that needs the disk closed, and that xbd refuses otherwise. Proxmox has locked the guest for it.
 sub close_disk ($source) {
-    remove_unused(Xbd::Claims->acquire($source), 1);
+    remove_unused(Xbd::Claims->acquire($source));
     return;
 }
 
@@ -59,15 +49,13 @@ my sub remove_if_abandoned ($source, $open_files) {
     my $claims = Xbd::Claims->acquire($source, 1) // return;
     $claims->drop_spent() if Xbd::Device::is_for_guest($source);
     return if $claims->list_tasks() || Xbd::Device::is_open($source, $open_files);
-    return if Xbd::Host::depends_on_older_unit($source) && (is_guest_running($source) || Xbd::Host::has_clients($source));
     remove_unused($claims);
     return;
 }
 
 # Proxmox deactivates neither a disk that it has unplugged, nor those of a task that was killed, nor a template's.
-sub deactivate_abandoned ($prefix) {
-    my $template = '@' . Xbd::Names::TEMPLATE_SNAPSHOT();
-    my @sources = uniq(Xbd::Claims::list_sources(), grep { /\A\Q$prefix\E.*\Q$template\E\z/ } Xbd::Host::list_older_exports());
+sub deactivate_abandoned () {
+    my @sources = Xbd::Claims::list_sources();
     my $open_files = @sources ? Xbd::Device::list_open_files() : undef;
     eval { remove_if_abandoned($_, $open_files); 1 } or warn $@ for @sources;
     return;
@@ -94,7 +82,7 @@ sub map_for_guest ($volume) {
     Xbd::Host::try_to_offer($volume);
     my $is_own = (grep { $_ == $$ } $claims->list_tasks()) && Xbd::Device::is_for_guest($volume);
     return Xbd::Device::is_open($volume) ? undef : Xbd::Device::link_path($volume) if $is_own;
-    return undef if Xbd::Device::find($volume) || Xbd::Host::depends_on_older_unit($volume);
+    return undef if Xbd::Device::find($volume);
     return map_claimed($claims, \&Xbd::Device::map_for_guest);
 }
 

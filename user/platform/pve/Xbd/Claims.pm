@@ -27,7 +27,7 @@ my sub identify ($pid) {
     return $state && $state ne 'Z' ? $fields[18] : '';
 }
 
-# Not the disk's own file, which plugins up to 0.1.5 keep locked. undef: with LOCK_NB, another task has the lock.
+# Not the disk's own file, which forget() removes. undef: with LOCK_NB, another task has the lock.
 my sub lock_file ($path, $mode) {
     while (1) {
         open(my $lock, '>>', $path) or die "cannot create $path: $!\n";

@@ -16,6 +16,7 @@ my %IS_IN_USE = map { $_ => 1 } qw(IN_USE IN_USE_HERE);
 our $LVMCONFIG = '/usr/sbin/lvmconfig';
 our $UDEVADM = '/usr/bin/udevadm';
 
+use constant DISCONNECT_TIMEOUT => 2;
 use constant FLUSH_TIMEOUT => 10; # as that of xbd unmap
 
 my sub file_path ($source) {
@@ -146,7 +147,7 @@ sub flush ($volume) {
 # later, when the guest may have run on another host.
 my sub remove_loop_device ($source) {
     return 1 if !-d "$Xbd::Host::FILE_DIR/$source";
-    return 0 if !Xbd::Command::wait_until(Xbd::Host::DISCONNECT_TIMEOUT(), sub { !is_open($source) });
+    return 0 if !Xbd::Command::wait_until(DISCONNECT_TIMEOUT, sub { !is_open($source) });
     program('losetup', '--detach', $_) for list_loop_devices($source);
     if (!Xbd::Command::wait_until(FLUSH_TIMEOUT, sub { !list_loop_devices($source) })) {
         return 0 if is_open($source);
@@ -180,7 +181,6 @@ sub grow ($volume, $size) {
     if (is_ublk($device)) {
         xbd('map', $volume, '--shared');
     } else {
-        Xbd::Host::restart_older_unit($volume); # its connections keep their size
         map_for_container($volume);
     }
     die "volume $volume has grown, but not $device->{device}: see \"xbd status\"\n" if find($volume)->{size} < $size;

@@ -9,16 +9,15 @@ use List::Util qw(any head max);
 use Sys::Hostname qw(hostname);
 use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
 
-use Xbd::Command qw(list_dir query systemctl untaint wait_until xbd);
+use Xbd::Command qw(query systemctl untaint wait_until xbd);
 
-use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, OFFER_TIMEOUT => 10, CLOSE_TIMEOUT => 15 };
+use constant { STANDBYS_MAX => 16, OFFER_TIMEOUT => 10, CLOSE_TIMEOUT => 15 };
 use constant { CLUSTER_TIMEOUT => 120, BOOT_TIMEOUT => 600, SERVICE => 'xbd-volumes.service' };
 
 my %IS_TEMPORARY = map { $_ => 1 } qw(METADATA_UNREACHABLE METADATA_UNCERTAIN NO_MAJORITY TIMEOUT LOCKED CONFLICT);
 my %STOPS_IO = map { $_ => 1 } qw(VOLUME_NO_QUORUM BASE_UNAVAILABLE BASE_UNKNOWN);
 
 our $FILE_DIR = '/run/xbd-pve'; # as in xbd-pve-file@.service
-our $UNIT_DIR = '/run/systemd/units';
 
 my sub settings () {
     return state $settings //= query('config', 'show');
@@ -88,45 +87,10 @@ sub wait_for_cluster ($step) {
     return;
 }
 
-# Plugins up to 0.1.4 start a unit for each disk. It stays for as long as its guest runs.
-my sub older_unit ($source) {
-    return (is_snapshot($source) ? 'xbd-export' : 'xbd-standby') . "\@$source.service";
-}
-
-my sub runs_older_unit ($source) {
-    return -l "$UNIT_DIR/invocation:" . older_unit($source);
-}
-
-sub depends_on_older_unit ($source) {
-    return runs_older_unit($source) || runs_older_unit(volume_of($source));
-}
-
-sub restart_older_unit ($source) {
-    systemctl('restart', older_unit($source)) if runs_older_unit($source);
-    return;
-}
-
-sub list_older_exports () {
-    return map { /\Ainvocation:xbd-export@(.+)\.service\z/ } list_dir($UNIT_DIR);
-}
-
-# $if_unknown is the result if its export does not tell.
-sub has_clients ($source, $if_unknown = 1) {
-    return eval { query('status', $source)->{clients} } // $if_unknown;
-}
-
-# Returns whether none is left. $is_forced: also if it does not tell whether it has clients.
-sub stop_older_unit ($source, $is_forced = 0) {
-    return 1 if !runs_older_unit($source);
-    wait_until(DISCONNECT_TIMEOUT, sub { !has_clients($source, !$is_forced) }) or return 0;
-    stop_unit(older_unit($source));
-    return 1;
-}
-
-# Those plugins name each host that has used the disk, and their units rely on that. An empty list names all hosts.
+# Plugins up to 0.1.4 have named each host that used the disk. An empty list names all hosts.
 my sub name_this_host ($volume, $info) {
     my @hosts = $info->{standbys}->@* or return;
-    my $is_closed = $info->{state} eq 'not exported' && !runs_older_unit($volume);
+    my $is_closed = $info->{state} eq 'not exported';
     return if !$is_closed && any { $_ eq name() } @hosts;
     xbd('volume', 'standby', $volume, $is_closed ? '--none' : join(',', head(STANDBYS_MAX, name(), @hosts)),
         '--no-start', '--expect=' . join(',', @hosts));
@@ -141,14 +105,13 @@ my sub check_majority ($volume, $info) {
 }
 
 # An export of its own keeps serving a snapshot after another host has deleted it and reused the name.
-my sub offer_snapshot ($source) {
+my sub check_snapshot ($source) {
     my ($volume, $name) = split(/@/, $source);
     my ($snapshot) = grep { $_->{name} eq $name } query('snapshot', 'list', $volume)->{snapshots}->@*
         or die "volume $volume has no snapshot $name\n";
     my $served = listens($source) && eval { query('status', $source)->{snapshot}{id} };
     die "a deleted snapshot is still in use as $source: stop the tasks that read it\n"
-        if $served && $served ne $snapshot->{id} && !(runs_older_unit($source) && stop_older_unit($source));
-    start_unit(older_unit($source)) if runs_older_unit($volume); # that has the volume's socket
+        if $served && $served ne $snapshot->{id};
     return;
 }
 
@@ -160,15 +123,14 @@ sub offer ($source, $needs_majority = 0) {
     start_unit(SERVICE) if !listens($volume);
     wait_until(OFFER_TIMEOUT, sub { listens($volume) })
         or die "this host does not offer volume $volume: see \"journalctl -u ${\SERVICE}\"\n";
-    offer_snapshot($source) if is_snapshot($source);
+    check_snapshot($source) if is_snapshot($source);
     return;
 }
 
 # Proxmox also asks for the path of a disk that it has not activated, or that does not exist.
 sub try_to_offer ($source) {
-    my $is_ready = listens(volume_of($source)) && !(is_snapshot($source) && depends_on_older_unit($source));
     local $@;
-    eval { offer($source) } if !$is_ready;
+    eval { offer($source) } if !listens(volume_of($source));
     return;
 }
 

@@ -12,9 +12,7 @@ use constant { PREFIX_MAX => 12, DISK_MAX => 29, SNAPSHOT_MAX => 20, HASH_DIGITS
 # No mapped name has a dot, so this is no user's snapshot.
 use constant TEMPLATE_SNAPSHOT => 'pve.template';
 
-# Ends the name of a disk whose size is no multiple of 4 KiB. Releases up to 07cf2a32 would show a guest
-# the rest of its last block, and newer ones would hide what it wrote there. Their plugin maps such
-# a name to a volume that does not exist, so it cannot start the guest.
+# Ends the name of a disk whose size is no multiple of 4 KiB. Such a disk grows in sectors, and others in blocks.
 use constant EXACT => '.exact';
 
 # A result maps to itself. Proxmox can therefore use it in place of the name that it asked for.

@@ -199,7 +199,7 @@ sub list_images ($class, $storeid, $scfg, $vmid = undef, $vollist = undef, $cach
 
 # pvestatd calls this on each host every 10 seconds.
 sub status ($class, $storeid, $scfg, @) {
-    Xbd::Activation::deactivate_abandoned(Xbd::Names::prefix($storeid, $scfg));
+    Xbd::Activation::deactivate_abandoned();
     my %chosen = map { $_ => 1 } split(/,/, $scfg->{'xbd-nodes'} // '');
     my @class = pass_options($scfg, 'class');
     my $df = query('df', @class);

@@ -195,19 +195,17 @@ static void on_undone(void *ctx, const char *volume, uint32_t replicas)
 	fflush(stdout);
 }
 
-static int run_request(struct cli *c, const char *node, const char *volume)
+static int run_request(struct cli *c, struct balance_request request)
 {
 	static const struct balance_ops ops = {on_progress, on_planned, on_step_ended, on_undone};
+	const char *node = request.node, *volume = request.volume;
 	struct progress p = {.c = c};
-	const struct balance_request request = {.node = node,
-						.volume = volume,
-						.undo = !volume && cmd_opt(&c->line, "undo"),
-						.dry_run = !volume && cmd_opt(&c->line, "dry-run"),
-						.limit = cmd_opt(&c->line, "limit"),
-						.ops = &ops,
-						.ctx = &p};
 	int err;
 
+	request.dry_run = cmd_opt(&c->line, "dry-run");
+	request.limit = cmd_opt(&c->line, "limit");
+	request.ops = &ops;
+	request.ctx = &p;
 	process_catch_stop();
 	err = balance_run(&c->cluster, &request);
 	clear_line(&p);
@@ -229,12 +227,22 @@ static int run_request(struct cli *c, const char *node, const char *volume)
 
 int cmd_node_drain(struct cli *c)
 {
-	return run_request(c, c->line.arg[0], NULL);
+	return run_request(c, (struct balance_request){.node = c->line.arg[0]});
+}
+
+int cmd_node_undrain(struct cli *c)
+{
+	return run_request(c, (struct balance_request){.node = c->line.arg[0], .undo = true});
 }
 
 int cmd_rebalance(struct cli *c)
 {
-	return run_request(c, NULL, NULL);
+	return run_request(c, (struct balance_request){0});
+}
+
+int cmd_rebalance_cancel(struct cli *c)
+{
+	return run_request(c, (struct balance_request){.undo = true});
 }
 
 /* A pair does without the default witness if that cannot be added. */
@@ -252,7 +260,7 @@ static int set_witness(struct cli *c, const char *volume, char name[XBD_NAME_MAX
 		cli_note("volume %s gets no witness: %s", volume, c->cluster.why);
 	if (!*name)
 		return 0;
-	if (run_request(c, NULL, volume))
+	if (run_request(c, (struct balance_request){.volume = volume}))
 		return CMD_FAILED;
 	cli_print(c, "volume %s: witness %s\n", volume, name);
 	return 0;
@@ -262,7 +270,7 @@ static int set_witness(struct cli *c, const char *volume, char name[XBD_NAME_MAX
 static int await_layout(struct cli *c, const char *volume, uint32_t count, uint32_t old,
 			char witness[XBD_NAME_MAX + 1])
 {
-	if (count && run_request(c, NULL, volume))
+	if (count && run_request(c, (struct balance_request){.volume = volume}))
 		return CMD_FAILED;
 	if (count)
 		cli_print(c, "volume %s: %u replica%s\n", volume, count, PLURAL(count));

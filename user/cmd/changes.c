@@ -16,18 +16,15 @@ bool command_changes_cluster(const struct cmd_line *line)
 					    "key",     "manager",   "meta",	"mirror",
 					    "node",    "rebalance", "snapshot", "receive",
 					    "service", "site",	    "volume",	NULL};
-	static const char *const others[] = {"agent", "backup", "check",  "copy",   "info",  "init",
-					     "list",  "load",	"new",	  "offset", "probe", "run",
-					     "serve", "show",	"status", "verify", NULL};
+	static const char *const others[] = {"agent", "backup", "check",  "copy",  "info", "list",
+					     "load",  "new",	"offset", "probe", "run",  "serve",
+					     "show",  "status", "verify", NULL};
 	const char *words = line->cmd->words, *verb = strchr(words, ' ');
 
-	if (line->cmd->id == CMD_manager)
-		return cmd_opt(line, "pause") || cmd_opt(line, "resume");
-	if (cmd_opt(line, "dry-run") || (line->cmd->id == CMD_receive && cmd_opt(line, "offset")))
+	if (line->cmd->id == CMD_manager || cmd_opt(line, "dry-run"))
 		return false;
-	return line->cmd->id == CMD_cluster_init ||
-	       (has_word(nouns, words, strcspn(words, " ")) &&
-		!(verb && has_word(others, verb + 1, strlen(verb + 1))));
+	return has_word(nouns, words, strcspn(words, " ")) &&
+	       !(verb && has_word(others, verb + 1, strlen(verb + 1)));
 }
 
 static bool is_listed(const enum cmd_id *list, const struct cmd_line *line)
@@ -40,10 +37,9 @@ static bool is_listed(const enum cmd_id *list, const struct cmd_line *line)
 bool command_is_change(const struct cmd_line *line)
 {
 	static const enum cmd_id others[] = {
-		CMD_backup_run,	 CMD_detach,	 CMD_host_apply,    CMD_host_pause,
-		CMD_host_resume, CMD_host_undo,	 CMD_key_load,	    CMD_key_new,
-		CMD_meta_backup, CMD_meta_copy,	 CMD_node_init,	    CMD_store_format,
-		CMD_unmap,	 CMD_worker_add, CMD_worker_remove, CMD_ID_END};
+		CMD_backup_run,	  CMD_detach,	CMD_host_apply, CMD_host_pause,	   CMD_host_resume,
+		CMD_host_undo,	  CMD_key_load, CMD_key_new,	CMD_meta_backup,   CMD_meta_copy,
+		CMD_store_format, CMD_unmap,	CMD_worker_add, CMD_worker_remove, CMD_ID_END};
 
 	if (line->cmd->id == CMD_map)
 		return line->nargs;

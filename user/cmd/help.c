@@ -57,18 +57,6 @@ static void print_options(FILE *f, const struct cmd_opt *opts)
 	}
 }
 
-static void print_former_flags(FILE *f, const struct cmd_opt *o)
-{
-	const char *heading = "\nformer spellings:\n";
-
-	for (; o && o->name; o++) {
-		if (!o->is_former)
-			continue;
-		fprintf(f, "%s  --%-22s%s\n", heading, o->name, o->text);
-		heading = "";
-	}
-}
-
 static void print_usage_options(FILE *f, const struct cmd_opt *opts)
 {
 	FOR_OPTIONS (o, opts)
@@ -134,7 +122,6 @@ void doc_command(FILE *f, const struct cmd *cmd)
 		fputs("\noptions:\n", f);
 		print_options(f, cmd->opts);
 	}
-	print_former_flags(f, cmd->opts);
 	fputs("\nglobal options:\n", f);
 	print_options(f, cmd_global_opts);
 	if (*cmd_examples(cmd->id))

@@ -152,8 +152,6 @@ int cmd_host_apply(struct cli *c)
 	AUTO(machine) m = {0};
 	int err;
 
-	if (cmd_opt(&c->line, "undo"))
-		return cmd_host_undo(c);
 	a.ctx = c->line.json ? json_array() : NULL;
 	err = read_machine(c, &m);
 	a.host = m.host;

@@ -29,8 +29,6 @@ static const char *find_missing_context(const struct cmd_line *line, const struc
 		return o->conf && cmd_opt(line, "once") ? "with --once" : NULL;
 	case CMD_map:
 		return line->nargs ? NULL : "without a volume";
-	case CMD_host_apply:
-		return !strcmp(o->name, "cards") && cmd_opt(line, "undo") ? "with --undo" : NULL;
 	case CMD_cluster_init:
 		return !strcmp(o->name, "size") && !line->nargs ? "without a DISK" : NULL;
 	case CMD_cluster_join:

@@ -210,17 +210,6 @@ static void put_commands(FILE *f)
 	}
 }
 
-static void put_former_flags(FILE *f)
-{
-	FOR_GROUP (c, "") {
-		const struct cmd_former *former = &cmd_formers[c->id];
-
-		if (former->flag)
-			fprintf(f, ".It Cm %s Fl \\-%s\n.Cm %s\n", former->cmd->words, former->flag,
-				c->words);
-	}
-}
-
 static void put_range(FILE *f, const struct conf_key *k)
 {
 	char min[24], max[24];
@@ -299,8 +288,6 @@ static void put_part(FILE *f, const struct page *p, const char *word)
 {
 	if (!strcmp(word, "commands")) {
 		put_commands(f);
-	} else if (!strcmp(word, "former-flags")) {
-		put_former_flags(f);
 	} else if (!strcmp(word, "global-options")) {
 		mdoc_options(f, cmd_global_opts);
 	} else if (!strcmp(word, "xbdd-synopsis")) {

@@ -35,7 +35,7 @@ static void keep_notifier(void *process)
 		log_warn("no notifier runs: %s", n->c->cluster.why);
 }
 
-static int run_manager(struct cli *c)
+int cmd_manager(struct cli *c)
 {
 	struct notifier_process notifier = {.c = c};
 
@@ -103,12 +103,15 @@ static int show_plan(struct cli *c, const struct cluster_view *w, const struct b
 	return CMD_OK;
 }
 
-static int preview(struct cli *c)
+int cmd_manager_status(struct cli *c)
 {
 	struct balance b;
 	struct cluster_view w;
-	int err = cli_result(c, manager_plan(&c->cluster, &w, &b));
+	int err;
 
+	if (cli_open(c))
+		return CMD_FAILED;
+	err = cli_result(c, manager_plan(&c->cluster, &w, &b));
 	b.stuck += b.homeless;
 	err = err ?: show_plan(c, &w, &b);
 	balance_free(&b);
@@ -116,24 +119,23 @@ static int preview(struct cli *c)
 	return err;
 }
 
-int cmd_manager(struct cli *c)
+static int set_paused(struct cli *c, bool pause)
 {
-	bool pause = cmd_opt(&c->line, "pause"), resume = cmd_opt(&c->line, "resume");
-	bool dry_run = cmd_opt(&c->line, "dry-run");
-
-	if (pause + resume + dry_run > 1)
-		return cli_usage(c, "give only one of --dry-run, --pause and --resume");
-	if (!pause && !resume && !dry_run)
-		return run_manager(c);
-	if (cli_open(c))
-		return CMD_FAILED;
-	if (dry_run)
-		return preview(c);
-	if (cli_result(c, manager_set_paused(&c->cluster, pause)))
+	if (cli_open(c) || cli_result(c, manager_set_paused(&c->cluster, pause)))
 		return CMD_FAILED;
 	if (c->line.json)
 		return cli_pack(c, "{s:b}", "paused", pause);
 	puts(pause ? "the manager is paused: its running steps stop within seconds"
 		   : "the manager continues");
 	return CMD_OK;
+}
+
+int cmd_manager_pause(struct cli *c)
+{
+	return set_paused(c, true);
+}
+
+int cmd_manager_resume(struct cli *c)
+{
+	return set_paused(c, false);
 }

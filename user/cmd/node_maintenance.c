@@ -38,15 +38,11 @@ static void print_result(const struct maintenance *m, bool begun)
 		       m->node);
 }
 
-int cmd_node_maintenance(struct cli *c)
+static int change_maintenance(struct cli *c, struct maintenance m)
 {
-	struct maintenance m = {c->line.arg[0], cmd_opt(&c->line, "end"),
-				cmd_opt(&c->line, "force"), cmd_opt(&c->line, "dry-run")};
 	bool spared, begun;
 	int err;
 
-	if (m.end && (m.force || m.dry_run))
-		return cli_usage(c, "--end takes neither --force nor --dry-run");
 	err = cli_open(c) ?: cli_result(c, maintenance_change(&c->cluster, &m));
 	spared = !json_array_size(m.stopped) && !m.ends_quorum;
 	begun = !m.end && !m.dry_run && (spared || m.force);
@@ -70,4 +66,16 @@ int cmd_node_maintenance(struct cli *c)
 	json_decref(m.lagging);
 	json_decref(m.members);
 	return err;
+}
+
+int cmd_node_maintenance(struct cli *c)
+{
+	return change_maintenance(c, (struct maintenance){.node = c->line.arg[0],
+							  .force = cmd_opt(&c->line, "force"),
+							  .dry_run = cmd_opt(&c->line, "dry-run")});
+}
+
+int cmd_node_end_maintenance(struct cli *c)
+{
+	return change_maintenance(c, (struct maintenance){.node = c->line.arg[0], .end = true});
 }

@@ -80,7 +80,6 @@ static const struct cmd_opt opts_meta_rebuild[] = {
 
 static const struct cmd_opt opts_host_apply[] = {
 	FLAG("dry-run", "show the changes without making them"),
-	FORMER_FLAG("undo", "host undo"),
 	FLAG("cards", "configure only the NICs, and change nothing while an address is missing; "
 		      "for use at boot"),
 	{NULL},
@@ -124,28 +123,22 @@ static const struct cmd_opt opts_node_set[] = {
 static const struct cmd_opt opts_node_drain[] = {
 	FLAG("dry-run", "show the planned moves without executing them"),
 	OPT_LIMIT,
-	FORMER_FLAG("undo", "node undrain"),
 	{NULL},
 };
 
 static const struct cmd_opt opts_rebalance[] = {
 	FLAG("dry-run", "show the planned moves without executing them"),
 	OPT_LIMIT,
-	FORMER_FLAG("undo", "rebalance cancel"),
 	{NULL},
 };
 
 static const struct cmd_opt opts_node_maintenance[] = {
-	FORMER_FLAG("end", "node end-maintenance"),
 	FLAG("dry-run", "only check whether the machine can be spared"),
 	FLAG("force", "begin even if volumes will stop without the machine"),
 	{NULL},
 };
 
 static const struct cmd_opt opts_manager[] = {
-	FORMER_FLAG("dry-run", "manager status"),
-	FORMER_FLAG("pause", "manager pause"),
-	FORMER_FLAG("resume", "manager resume"),
 	OPT_LIMIT,
 	{NULL},
 };
@@ -288,7 +281,6 @@ static const struct cmd_opt opts_snapshot_schedule[] = {
 	OPTION("every", "INTERVAL", OPT_TEXT, "time between snapshots, such as 15m, 1h, 1d or 1w"),
 	OPTION("retain", "N", OPT_NUMBER, "number of this schedule's snapshots to keep", .min = 1,
 	       .max = 4095),
-	FORMER_FLAG("off", "snapshot unschedule"),
 	{NULL},
 };
 
@@ -433,8 +425,6 @@ static const struct cmd_opt opts_receive[] = {
 	       "place the replicas of a new volume only on these nodes"),
 	OPTS_QUORUM,
 	OPT_THIN,
-	FORMER_FLAG("offset", "receive offset"),
-	FORMER_FLAG("abort", "receive abort"),
 	FLAG("quiet", "show no progress"),
 	{NULL},
 };

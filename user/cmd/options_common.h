@@ -8,7 +8,6 @@
 /* The text may be followed by other fields of struct cmd_opt. */
 #define OPTION(name, arg, kind, ...)  {name, arg, kind, .text = __VA_ARGS__}
 #define FLAG(name, ...)		      OPTION(name, NULL, OPT_FLAG, __VA_ARGS__)
-#define FORMER_FLAG(name, verb)	      FLAG(name, "same as xbd " verb, .is_former = true)
 #define SETTING(name, arg, key, text) OPTION(name, arg, OPT_CONF, text, .conf = key)
 
 /* Options of several commands. */

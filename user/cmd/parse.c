@@ -115,13 +115,11 @@ static const struct cmd *match_command(const struct parse *p, unsigned *used)
 	return one;
 }
 
-/* Among the options of the command, if the words so far name one. */
-static const char *nearest_opt(const struct parse *p, const char *name)
+/* cmd: NULL = among the options of all commands. */
+static const char *nearest_opt(const struct cmd *cmd, const char *name)
 {
 	unsigned best = SUGGEST_MAX + 1;
 	const char *found = NULL;
-	unsigned used;
-	const struct cmd *cmd = p->nwords ? match_command(p, &used) : NULL;
 
 	prefer_nearer(cmd_global_opts, name, &found, &best);
 	for (unsigned i = 0; i < CMD_ID_END; i++)
@@ -177,7 +175,7 @@ static void group_words(const char *group, char *buf, size_t size)
 	}
 }
 
-/* What other products call a command. The first match counts; a NULL word matches any. */
+/* What users may type for a command. The first match counts; a NULL word matches any. */
 static const struct synonym {
 	const char *first, *second, *command;
 } synonyms[] = {
@@ -200,17 +198,36 @@ static const struct synonym {
 	{"volume", "snapshot", "snapshot create"},
 	{"snapshot", "remove", "snapshot delete"},
 	{"snapshot", "restore", "snapshot rollback"},
+	{"node", "init", "store format"},
+	/* A command, and an option that it lacks. */
+	{"host apply", "--undo", "host undo"},
+	{"manager", "--dry-run", "manager status"},
+	{"manager", "--pause", "manager pause"},
+	{"manager", "--resume", "manager resume"},
+	{"node drain", "--undo", "node undrain"},
+	{"node maintenance", "--end", "node end-maintenance"},
+	{"rebalance", "--undo", "rebalance cancel"},
+	{"receive", "--abort", "receive abort"},
+	{"receive", "--offset", "receive offset"},
+	{"snapshot schedule", "--off", "snapshot unschedule"},
 };
+
+static int refuse_synonym(struct parse *p, const char *first, const char *second)
+{
+	for (const struct synonym *s = synonyms; s < synonyms + sizeof(synonyms) / sizeof(*s); s++)
+		if (!strcmp(s->first, first) && (!s->second || !strcmp(s->second, second)))
+			return REFUSE(p, "no command \"%s%s%s\"; did you mean \"%s\"?", first,
+				      s->second ? " " : "", s->second ?: "", s->command);
+	return 0;
+}
 
 static int unknown_word(struct parse *p)
 {
 	const char *first = p->word[0], *second = p->nwords > 1 ? p->word[1] : "", *near;
 	char buf[32], all[256];
 
-	for (const struct synonym *s = synonyms; s < synonyms + sizeof(synonyms) / sizeof(*s); s++)
-		if (!strcmp(s->first, first) && (!s->second || !strcmp(s->second, second)))
-			return REFUSE(p, "no command \"%s%s%s\"; did you mean \"%s\"?", first,
-				      s->second ? " " : "", s->second ?: "", s->command);
+	if (refuse_synonym(p, first, second))
+		return -EINVAL;
 	if (!cmd_is_group(first)) {
 		near = nearest_word("", first, buf, sizeof(buf));
 		if (near)
@@ -235,14 +252,16 @@ static int take_option(struct parse *p, int argc, char **argv, int *i)
 	struct cmd_line *line = p->line;
 	char copy[64];
 
-	/* The last entry is reserved for add_former_flag(). */
-	if (line->nvalues + 1 == sizeof(line->value) / sizeof(line->value[0]))
+	if (line->nvalues == sizeof(line->value) / sizeof(line->value[0]))
 		return REFUSE(p, "too many options");
 	if (!o) {
+		const struct cmd *cmd = p->nwords ? match_command(p, &(unsigned){0}) : NULL;
 		const char *near;
 
+		if (cmd && refuse_synonym(p, cmd->words, argv[*i]))
+			return -EINVAL;
 		snprintf(copy, sizeof(copy), "%.*s", (int)strcspn(name, "="), name);
-		near = nearest_opt(p, copy);
+		near = nearest_opt(cmd, copy);
 		return REFUSE(p,
 			      near ? "no option \"--%s\"; did you mean \"--%s\"?"
 				   : "no option \"--%s\"",
@@ -395,8 +414,12 @@ static int check_options(struct parse *p)
 		const char *name = v->opt->name;
 		const struct cmd_opt *o = cmd_find_opt(line->cmd, name);
 
-		if (!o)
-			return REFUSE(p, "\"%s\" has no option --%s", line->cmd->words, name);
+		if (!o) {
+			snprintf(what, sizeof(what), "--%s", name);
+			return refuse_synonym(p, line->cmd->words, what)
+				       ?: REFUSE(p, "\"%s\" has no option %s", line->cmd->words,
+						 what);
+		}
 		XBD_ASSERT(!o->arg == !v->opt->arg);
 		v->opt = o;
 		if (o->kind != OPT_CONF)
@@ -408,15 +431,6 @@ static int check_options(struct parse *p)
 		if (o->required && !cmd_opt(line, o->name) && !line->help)
 			return REFUSE(p, "--%s %s is missing", o->name, o->arg);
 	return 0;
-}
-
-static void add_former_flag(struct cmd_line *line)
-{
-	const struct cmd_former *former = &cmd_formers[line->cmd->id];
-
-	if (former->flag)
-		line->value[line->nvalues++] =
-			(struct cmd_value){cmd_find_opt(former->cmd, former->flag), ""};
 }
 
 int cmd_parse(int argc, char **argv, struct cmd_line *line, char *why, size_t why_size)
@@ -443,10 +457,7 @@ int cmd_parse(int argc, char **argv, struct cmd_line *line, char *why, size_t wh
 	}
 	if (!line->cmd)
 		return unknown_word(&p);
-	if (take_args(&p, used) || check_options(&p))
-		return -EINVAL;
-	add_former_flag(line);
-	return 0;
+	return take_args(&p, used) ?: check_options(&p);
 }
 
 const char *cmd_opt(const struct cmd_line *line, const char *name)

@@ -60,9 +60,9 @@ const char *cmd_in_group(const struct cmd *cmd, const char *group);
 bool cmd_is_group(const char *word);
 /* Fills in the commands of a section of the help, in order, and returns their number. */
 unsigned cmd_list_topic(const struct cmd_topic *topic, const struct cmd *list[CMD_ID_END]);
-/* The commands of a group that help, manual and completion show. */
+/* The commands of a group; "" stands for all. */
 #define FOR_GROUP(c, group)                                                                        \
 	for (const struct cmd *c = cmd_table; c < cmd_table + CMD_ID_END; c++)                     \
-		if (!c->alias && cmd_in_group(c, group))
+		if (cmd_in_group(c, group))
 
 #endif

@@ -182,35 +182,52 @@ static json_t *show_schedules(struct cli *c, const char *volume, const struct me
 	return json_pack("{s:s, s:o}", "volume", volume, "schedules", meta_schedules_encode(all));
 }
 
+static int print_schedules(struct cli *c, const struct group_names *volumes,
+			   const struct meta_schedules *now)
+{
+	json_auto_t *list = json_array();
+	uint32_t count = 0;
+
+	for (unsigned i = 0; i < volumes->n; i++) {
+		json_array_append_new(list, show_schedules(c, volumes->at[i], &now[i]));
+		count += now[i].n;
+	}
+	if (count)
+		cli_check_manager(c, "no snapshots are taken");
+	return volumes->n > 1 ? cli_pack(c, "{s:O}", "volumes", list)
+			      : cli_json(c, json_incref(json_array_get(list, 0)));
+}
+
 int cmd_snapshot_schedule(struct cli *c)
 {
-	uint32_t retain = (uint32_t)cmd_opt_number(&c->line, "retain", 0), every_s, count = 0;
+	uint32_t retain = (uint32_t)cmd_opt_number(&c->line, "retain", 0), every_s;
 	struct meta_schedules now[XBD_GROUP_MAX] = {0};
-	bool off = cmd_opt(&c->line, "off");
-	json_auto_t *list = json_array();
 	struct group_names volumes;
 	int err = 0;
 
 	if (cli_read_interval(c, &every_s) || cli_read_volumes(c, &volumes))
 		return CMD_USAGE;
-	if (off ? retain != 0 : !every_s != !retain)
-		return cli_usage(c, off ? "--off takes no --retain" : "give --every with --retain");
-	if (off || every_s)
+	if (!every_s != !retain)
+		return cli_usage(c, "give --every with --retain");
+	if (every_s)
 		err = schedule_set(&c->cluster, &volumes, every_s, retain, now);
-	for (unsigned i = 0; !err && !off && !every_s && i < volumes.n; i++) {
+	for (unsigned i = 0; !err && !every_s && i < volumes.n; i++) {
 		AUTO(meta_volume) v = {0};
 
 		err = cluster_get_volume(&c->cluster, volumes.at[i], &v);
 		now[i] = v.schedules;
 	}
-	if (err)
-		return cli_result(c, err);
-	for (unsigned i = 0; i < volumes.n; i++) {
-		json_array_append_new(list, show_schedules(c, volumes.at[i], &now[i]));
-		count += now[i].n;
-	}
-	if (count)
-		cli_check_manager(c, "no snapshots are taken");
-	return volumes.n > 1 ? cli_pack(c, "{s:O}", "volumes", list)
-			     : cli_json(c, json_incref(json_array_get(list, 0)));
+	return cli_result(c, err) ?: print_schedules(c, &volumes, now);
+}
+
+int cmd_snapshot_unschedule(struct cli *c)
+{
+	struct meta_schedules now[XBD_GROUP_MAX] = {0};
+	struct group_names volumes;
+	uint32_t every_s;
+
+	if (cli_read_interval(c, &every_s) || cli_read_volumes(c, &volumes))
+		return CMD_USAGE;
+	return cli_result(c, schedule_set(&c->cluster, &volumes, every_s, 0, now))
+		       ?: print_schedules(c, &volumes, now);
 }

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* xbd store format, known as xbd node init as well. */
 #include "cmd/host.h"
 #include "ops/setup/format.h"
 
@@ -24,9 +23,4 @@ int cmd_store_format(struct cli *c)
 	return cli_pack(c, "{s:s, s:s, s:s, s:I, s:I}", "path", r.path, "store",
 			UUID_TEXT(&f.store), "cluster", UUID_TEXT(&c->conf.cluster), "bytes",
 			(json_int_t)f.size, "mem_bytes", (json_int_t)f.memory);
-}
-
-int cmd_node_init(struct cli *c)
-{
-	return cmd_store_format(c);
 }

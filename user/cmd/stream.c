@@ -113,11 +113,14 @@ int cmd_send(struct cli *c)
 }
 
 /* An absent volume has received nothing, so a script can always ask. */
-static int print_offset(struct cli *c)
+int cmd_receive_offset(struct cli *c)
 {
 	struct xbd_book_receive note = {0};
-	int err = stream_read_note(&c->cluster, c->line.arg[0], &note);
+	int err;
 
+	if (cli_check_name(c, c->line.arg[0], "volume name"))
+		return CMD_USAGE;
+	err = stream_read_note(&c->cluster, c->line.arg[0], &note);
 	if (err && (err != -XBD_ENOTFOUND || !c->cluster.meta))
 		return cli_result(c, err);
 	cli_print(c, "%" PRIu64 "\n", (uint64_t)note.done);
@@ -125,11 +128,14 @@ static int print_offset(struct cli *c)
 			note.name, "from", note.from_name, "offset", (json_int_t)note.done);
 }
 
-static int abort_receive(struct cli *c, const char *volume)
+int cmd_receive_abort(struct cli *c)
 {
+	const char *volume = c->line.arg[0];
 	struct receive r = {.transfer = {&c->cluster, volume}};
 	struct xbd_book_receive note;
 
+	if (cli_check_name(c, volume, "volume name"))
+		return CMD_USAGE;
 	process_catch_stop();
 	if (cli_result(c, stream_abort(&r, &note)))
 		return CMD_FAILED;
@@ -173,22 +179,17 @@ static int receive_stream(struct cli *c, struct progress *p)
 
 int cmd_receive(struct cli *c)
 {
-	bool aborts = cmd_opt(&c->line, "abort"), asks = cmd_opt(&c->line, "offset");
 	struct progress p = {.c = c};
 	int err = create_read_request(c, c->line.arg[0], &p.r.request);
 	struct stat input;
 
 	if (err)
 		return err;
-	if (aborts && asks)
-		return cli_usage(c, "give --abort or --offset, not both");
-	if (!aborts && !asks && isatty(STDIN_FILENO))
+	if (isatty(STDIN_FILENO))
 		return cli_usage(c, "it reads the output of \"xbd send\" from a file or a pipe");
-	if (asks)
-		return print_offset(c);
 	if (!fstatat(STDIN_FILENO, "", &input, AT_EMPTY_PATH) && S_ISREG(input.st_mode))
 		p.r.input_bytes = (uint64_t)input.st_size -
 				  min_u64((uint64_t)input.st_size,
 					  (uint64_t)lseek(STDIN_FILENO, 0, SEEK_CUR));
-	return aborts ? abort_receive(c, c->line.arg[0]) : receive_stream(c, &p);
+	return receive_stream(c, &p);
 }

@@ -78,18 +78,12 @@ const struct cmd_opt cmd_xbdd_opts[] = {
 
 #define ARG(name, complete)	 {name, false, COMPLETE_##complete}
 #define OPTIONAL(name, complete) {name, true, COMPLETE_##complete}
-enum { TEXT, JSON, ALIAS };
+enum { TEXT, JSON };
 
 const struct cmd cmd_table[CMD_ID_END] = {
 #define X(id, words, kind, opts, text, ...)                                                        \
-	{words, CMD_##id, kind != TEXT, {__VA_ARGS__}, opts, text, kind == ALIAS},
+	{words, CMD_##id, kind == JSON, {__VA_ARGS__}, opts, text},
 	COMMANDS(X)
-#undef X
-};
-
-const struct cmd_former cmd_formers[CMD_ID_END] = {
-#define X(id, former, flag) [CMD_##id] = {&cmd_table[CMD_##former], flag},
-	FORMER_FLAGS(X)
 #undef X
 };
 

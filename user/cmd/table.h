@@ -48,15 +48,12 @@ struct cmd_opt {
 	enum opt_kind kind;
 	const char *conf; /* key that the option sets, or NULL; OPT_FLAG sets it to true */
 	bool required;
-	bool is_former;	   /* the released spelling of what is now a verb */
 	unsigned min, max; /* OPT_NUMBER, OPT_SECONDS */
 	const char *text;
 };
 
-/* The options without former spellings; `opts` may be NULL. */
-#define FOR_OPTIONS(o, opts)                                                                       \
-	for (const struct cmd_opt *o = (opts); o && o->name; o++)                                  \
-		if (!o->is_former)
+/* `opts` may be NULL. */
+#define FOR_OPTIONS(o, opts) for (const struct cmd_opt *o = (opts); o && o->name; o++)
 
 /* What completes an argument or a value. */
 enum cmd_complete {
@@ -76,8 +73,8 @@ struct cmd_arg {
 
 /*
  * X(ID, words, kind, options, summary, arguments...), grouped by first word. The kind is JSON if
- * --json applies, ALIAS for an old name of such a command, else TEXT. An argument is ARG or
- * OPTIONAL, with its name and what completes it. The last one repeats if its name is "DISK...".
+ * --json applies, else TEXT. An argument is ARG or OPTIONAL, with its name and what completes it.
+ * The last one repeats if its name is "DISK...".
  */
 #define COMMANDS(X)                                                                                \
 	X(cluster_init, "cluster init", JSON, opts_cluster_init,                                   \
@@ -101,8 +98,6 @@ struct cmd_arg {
 	  "restart outdated daemons on all hosts, one host at a time")                             \
 	X(cluster_agent, "cluster agent", TEXT, NULL,                                              \
 	  "run the daemon that maintains this host's membership")                                  \
-	X(node_init, "node init", ALIAS, opts_store_format, "same as xbd store format",            \
-	  ARG("PATH", FILE))                                                                       \
 	X(node_join, "node join", JSON, opts_node_join,                                            \
 	  "set up a new or replacement disk as a storage node", ARG("PATH", FILE))                 \
 	X(node_run, "node run", TEXT, cmd_xbdd_opts, "run the storage daemon in the foreground")   \
@@ -324,21 +319,6 @@ struct cmd_arg {
 	X(help, "help", TEXT, opts_help, "show help for a command", OPTIONAL("WORD", WORD),        \
 	  OPTIONAL("WORD", WORD))
 
-/*
- * X(ID, ID of the former command, flag): verbs that were released as a flag of another command.
- * The parser adds the flag to the verb, so that both spellings run the former command's function.
- */
-#define FORMER_FLAGS(X)                                                                            \
-	X(manager_status, manager, "dry-run")                                                      \
-	X(manager_pause, manager, "pause")                                                         \
-	X(manager_resume, manager, "resume")                                                       \
-	X(node_undrain, node_drain, "undo")                                                        \
-	X(node_end_maintenance, node_maintenance, "end")                                           \
-	X(rebalance_cancel, rebalance, "undo")                                                     \
-	X(receive_offset, receive, "offset")                                                       \
-	X(receive_abort, receive, "abort")                                                         \
-	X(snapshot_unschedule, snapshot_schedule, "off")
-
 enum cmd_id {
 #define X(name, ...) CMD_##name,
 	COMMANDS(X)
@@ -361,16 +341,9 @@ struct cmd {
 	struct cmd_arg arg[CMD_ARGS_MAX]; /* ended by a NULL name */
 	const struct cmd_opt *opts;	  /* ended by a NULL name; may be NULL */
 	const char *text;		  /* one line; man/commands/ has the rest */
-	bool alias; /* the old name of another command: works, but help and manual leave it out */
 };
 
 extern const struct cmd cmd_table[CMD_ID_END];
-
-/* By the verb's ID; the flag is NULL for all other commands. */
-extern const struct cmd_former {
-	const struct cmd *cmd;
-	const char *flag;
-} cmd_formers[CMD_ID_END];
 
 /* The first words that are no command themselves, ended by a NULL word. */
 extern const struct cmd_group {

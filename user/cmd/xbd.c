@@ -12,14 +12,6 @@
 #include "cmd/stdout.h"
 #include "serve/export/on_demand.h"
 
-#define X(name, former, flag)                                                                      \
-	int cmd_##name(struct cli *c)                                                              \
-	{                                                                                          \
-		return cmd_##former(c);                                                            \
-	}
-FORMER_FLAGS(X)
-#undef X
-
 static int (*const commands[CMD_ID_END])(struct cli *c) = {
 #define X(name, ...) [CMD_##name] = cmd_##name,
 	COMMANDS(X)

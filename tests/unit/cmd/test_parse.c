@@ -106,7 +106,7 @@ static void test_bad(void **state)
 	refused("volume list --json=1", "--json takes no value");
 	refused("node run --transport pigeon", "--transport: \"pigeon\" is not one of");
 	refused("node run --listen 1.2.3", "--listen: \"1.2.3\" is not a numeric");
-	refused("node init p --cluster 12", "--cluster: \"12\" is not a UUID");
+	refused("store format p --cluster 12", "--cluster: \"12\" is not a UUID");
 	refused("node add a", "ADDR[:PORT][,ADDR...] is missing");
 	refused("export v --tcp 1.2.3.4:x", "--tcp:");
 }
@@ -196,7 +196,7 @@ static void test_pages(void **state)
 	fclose(f);
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
 		snprintf(want, sizeof(want), ".It Cm %s\n", cmd_table[i].words);
-		assert_int_equal(!strstr(text, want), cmd_table[i].alias);
+		assert_non_null(strstr(text, want));
 	}
 	for (size_t i = 0; i < n; i++) {
 		snprintf(want, sizeof(want), ".It Va %s ", k[i].name);
@@ -236,39 +236,37 @@ static void help_lists_each_command_once_and_status_first(void **state)
 		for (unsigned n = cmd_list_topic(t, list); n-- > 0;)
 			times[list[n]->id]++;
 	for (unsigned i = 0; i < CMD_ID_END; i++)
-		if (times[i] != !cmd_table[i].alias)
+		if (times[i] != 1)
 			fail_msg("cmd_topics has %s %u times", cmd_table[i].words, times[i]);
 	assert_in_range(cmd_list_topic(cmd_topics, list), 1, 12);
 	assert_int_equal(list[0]->id, CMD_status);
 }
 
-static void verbs_and_their_released_spellings_set_the_same_flag(void **state)
+static void an_action_as_a_flag_is_refused_and_leads_to_its_verb(void **state)
 {
-	static const char *const rows[][3] = {
-		{"manager status", "manager --dry-run", "dry-run"},
-		{"manager pause", "manager --pause", "pause"},
-		{"manager resume", "--resume manager", "resume"},
-		{"node undrain n", "node drain --undo n --limit 1M", "undo"},
-		{"node end-maintenance n", "node maintenance n --end", "end"},
-		{"rebalance cancel", "rebalance --undo", "undo"},
-		{"receive offset v", "receive v --offset", "offset"},
-		{"receive abort v", "receive v --abort --quiet", "abort"},
-		{"snapshot unschedule v --every 1h", "snapshot schedule v --off", "off"},
+	static const char *const rows[][2] = {
+		{"host apply --undo", "host undo"},
+		{"manager --dry-run", "manager status"},
+		{"manager --pause", "manager pause"},
+		{"manager --resume", "manager resume"},
+		{"node drain --undo n --limit 1M", "node undrain"},
+		{"node init p --size 1G", "store format"},
+		{"node maintenance n --end", "node end-maintenance"},
+		{"rebalance --undo", "rebalance cancel"},
+		{"receive v --offset", "receive offset"},
+		{"receive v --abort --quiet", "receive abort"},
+		{"snapshot schedule v --off", "snapshot unschedule"},
 	};
+	char want[64];
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		const struct cmd *verb;
-
-		assert_int_equal(parse(rows[i][0]), 0);
-		assert_non_null(cmd_opt(&line, rows[i][2]));
-		verb = line.cmd;
-		assert_int_equal(parse(rows[i][1]), 0);
-		assert_non_null(cmd_opt(&line, rows[i][2]));
-		assert_ptr_equal(line.cmd, cmd_formers[verb->id].cmd);
-		assert_non_null(strstr(cmd_find_opt(line.cmd, rows[i][2])->text, verb->words));
+		snprintf(want, sizeof(want), "did you mean \"%s\"", rows[i][1]);
+		refused(rows[i][0], want);
+		assert_non_null(cmd_find(rows[i][1]));
 	}
+	refused("--undo node drain n", "no option \"--undo\"");
 	refused("manager puase", "did you mean \"manager pause\"");
-	refused("manager pause --resume", "has no option --resume");
+	refused("manager pause --resume", "no option \"--resume\"");
 	refused("receive abrot v", "did you mean \"receive abort\"");
 }
 
@@ -277,11 +275,10 @@ static void a_volume_may_be_named_like_a_verb(void **state)
 	assert_int_equal(parse("receive abort --replicas 2"), 0);
 	assert_int_equal(line.cmd->id, CMD_receive);
 	assert_string_equal(line.arg[0], "abort");
-	assert_null(cmd_opt(&line, "abort"));
 
-	assert_int_equal(parse("receive offset --abort"), 0);
+	assert_int_equal(parse("receive offset --quiet"), 0);
+	assert_int_equal(line.cmd->id, CMD_receive);
 	assert_string_equal(line.arg[0], "offset");
-	assert_null(cmd_opt(&line, "offset"));
 
 	assert_int_equal(parse("receive abort abort"), 0);
 	assert_int_equal(line.cmd->id, CMD_receive_abort);
@@ -349,7 +346,7 @@ int main(void)
 		cmocka_unit_test(test_pages),
 		cmocka_unit_test(test_command_lists_show_all_arguments),
 		cmocka_unit_test(help_lists_each_command_once_and_status_first),
-		cmocka_unit_test(verbs_and_their_released_spellings_set_the_same_flag),
+		cmocka_unit_test(an_action_as_a_flag_is_refused_and_leads_to_its_verb),
 		cmocka_unit_test(a_volume_may_be_named_like_a_verb),
 		cmocka_unit_test(values_are_taken_as_people_type_them),
 		cmocka_unit_test(an_option_without_effect_is_refused_but_stops_no_daemon),

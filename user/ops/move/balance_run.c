@@ -444,8 +444,7 @@ static int run_request(struct run *r)
 	const struct balance_request *req = r->req;
 	int err;
 
-	if (req->dry_run && req->undo)
-		return cluster_fail(r->cl, -EINVAL, "give --dry-run or --undo, not both");
+	XBD_ASSERT(!req->dry_run || !req->undo);
 	err = GUARD(BALANCE_CURRENT, revision_check(r->cl, NULL));
 	if (!err && req->node)
 		err = find_drained(r);

@@ -9,6 +9,9 @@ build=${XBD_BUILD:-$tree/build}
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 # Numbers with a point and messages in English, whatever the user's language is.
 export LC_ALL=C.UTF-8
+# Release 0.1.6 expects {0} to clear a whole union, as it did before GCC 15.
+# shellcheck disable=SC2034
+release_cflags=-fzero-init-padding-bits=all
 
 say() {
 	printf '%s: %s\n' "${0##*/}" "$*" >&2
@@ -55,14 +58,12 @@ to_bytes() {
 }
 
 # Set $packaged to the settings in the packaged xbd.conf, each as `GROUP.KEY = VALUE;`. The file is that of the source
-# of $build, which may be a release; the first release has none.
+# of $build, which may be the previous release.
 read_packaged_settings() {
 	local line group='' file=$tree info=$build/meson-info/meson-info.json
 	packaged=()
 	[[ ! -f $info || ! $(<"$info") =~ \"source\":\ *\"([^\"]+) ]] || file=${BASH_REMATCH[1]}
-	file+=/user
-	[ ! -d "$file/platform" ] || file+=/platform # older commits have no layers
-	file+=/systemd/xbd.conf
+	file+=/user/platform/systemd/xbd.conf
 	[ -f "$file" ] || return 0
 	while read -r line; do
 		case $line in

@@ -15,7 +15,6 @@ ENGINE = "user/fio/xbd-fio.so"  # in a build directory
 # An engine may do most of its work while it submits a request, which fio leaves out unless it is told.
 WHOLE_LATENCY = "--lat_percentiles=1"
 AREA_MB = 256  # of the volume, written before anything is measured
-BRIDGE_FILTER = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 TICK_US = 1e6 / os.sysconf("SC_CLK_TCK")
 
 Row = dict[str, float]  # the figures of one run
@@ -39,22 +38,11 @@ class Options(argparse.ArgumentParser):
         return options
 
 
-def library_dir(build: str) -> str:
-    """Where a build has libxbd. Older commits have no layers."""
-    layered = f"{build}/user/serve/lib"
-    return layered if os.path.isdir(layered) else f"{build}/user/lib"
-
-
 def run(*command: str) -> str:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         sys.exit(f"bench: {' '.join(command[-4:])} failed:\n{done.stderr[-1000:]}{done.stdout[-500:]}")
     return done.stdout
-
-
-def has_workers(build: str) -> bool:
-    """Whether its `xbd export` serves several volumes."""
-    return "--worker" in run(os.path.join(build, "user/cmd/xbd"), "export", "--help")
 
 
 class Target:
@@ -87,18 +75,13 @@ class Lab(Target):
         Lab.running.append(self)
         if transport == "tc":
             transport, export_set = "udp", 'transport = "xdp"; ' + export_set
-        serve = ["--serve", "export"] * ("--serve" in self.run("--help"))  # labs of older commits have no service
-        up = ["up", *serve, "--nodes", str(nodes), "--size", f"{size_mb}M", "--mtu", str(mtu),
-              "--transport", transport, "--export-set", export_set, "--level", level, *options]
-        if disks > 1:  # labs of other commits may not know it
-            up += ["--disks", str(disks)]
+        up = ["up", "--serve", "export", "--disks", str(disks), "--nodes", str(nodes), "--size", f"{size_mb}M",
+              "--mtu", str(mtu), "--transport", transport, "--export-set", export_set, "--level", level, *options]
         if replicas:
             up += ["--replicas", str(replicas)]
         if backing:
             up += ["--backing", backing]
         uri = self.run(*up).strip().split("\n")[-1].removeprefix("uri: ")
-        if tree != TREE and os.path.exists(BRIDGE_FILTER):  # the same switch as this tree's labs have
-            run("nsenter", f"--net=/run/netns/xbdlab-{self.name}-switch", "sh", "-c", f"echo 0 >{BRIDGE_FILTER}")
         super().__init__(label, ["fio", "--ioengine=nbd", f"--uri={uri}"])
         status = json.loads(self.run("status", "--json"))
         self.pids: dict[str, int] = {h["name"]: h["pid"] for h in status["hosts"]}

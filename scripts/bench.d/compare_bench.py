@@ -29,7 +29,9 @@ def build_commit(commit: str, fio_source: str = "") -> str:
         os.makedirs(tree, exist_ok=True)
         archive = subprocess.run(["git", "-C", TREE, "archive", sha], capture_output=True, check=True).stdout
         subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-        run(os.path.join(tree, "scripts", "build"), "--dir", os.path.join(tree, "build"), "--no-werror",
+        # Release 0.1.6 needs this flag: see scripts/common.bash.
+        run("env", f"CFLAGS=-fzero-init-padding-bits=all {os.environ.get('CFLAGS', '')}",
+            os.path.join(tree, "scripts", "build"), "--dir", os.path.join(tree, "build"), "--no-werror",
             "-Dtests=false", *([f"-Dfio={fio_source}"] if fio_source else []))
     return tree
 

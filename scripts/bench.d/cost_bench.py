@@ -3,7 +3,7 @@
 
 Usage: scripts/bench cost [OPTIONS]      (needs root and BPF)
 
-  --against COMMIT    also count that commit, which is built for it and must have libxbd (may be repeated)
+  --against COMMIT    also count that commit, which is built for it (may be repeated)
   --idle N            count `xbd export` with an NBD client instead of libxbd: beside N idle volumes in the same
                       worker, and alone. A COMMIT is counted alone. Also prints what an idle volume costs
   --profile N         list the N functions with the most instructions, and all that make system calls;
@@ -34,7 +34,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
-from bench_lab import BUILD, TREE, Lab, Options, Row, choose_names, library_dir, run
+from bench_lab import BUILD, TREE, Lab, Options, Row, choose_names, run
 from compare_bench import build_commit
 
 WORKLOADS = {  # kind, bytes, depth, requests
@@ -98,7 +98,7 @@ def run_in_step(lab: Lab, state: Path, commands: dict[str, list[str]]) -> None:
             fds = pipes[n][0], pipes[(n + 1) % len(pipes)][1]
             processes[host] = stack.enter_context(subprocess.Popen(
                 ["nsenter", f"--net=/run/netns/xbdlab-{lab.name}-{HOSTS.get(host, host)}", "env", f"GLIBC_TUNABLES={TUNABLES}",
-                 f"LD_LIBRARY_PATH={library_dir(lab.build())}", f"LD_PRELOAD={BUILD}/tests/bench/liblockstep.so",
+                 f"LD_LIBRARY_PATH={lab.build()}/user/serve/lib", f"LD_PRELOAD={BUILD}/tests/bench/liblockstep.so",
                  f"XBD_LOCKSTEP={fds[0]} {fds[1]} {len(pipes)}", *CALLGRIND, f"--callgrind-out-file={state}/cost-{host}",
                  *command],
                 pass_fds=fds, stdout=stack.enter_context((state / "log" / host).open("w")), stderr=subprocess.STDOUT))
@@ -242,9 +242,6 @@ def main(arguments: list[str]) -> None:
     if "XBD_BUILD" not in os.environ:
         run(f"{TREE}/scripts/build", "user/cmd/xbd", "user/cmd/xbdd", LOAD, CLIENT)
     trees = {THIS: TREE} | ({ALONE: TREE} if options.idle else {}) | {commit: build_commit(commit) for commit in options.against}
-    for commit in options.against:
-        if not os.path.exists(library_dir(f"{trees[commit]}/build") + "/libxbd.so.0"):
-            sys.exit(f"bench: {commit} has no libxbd")
     results: list[dict[str, Any]] = []
     idle: dict[str, Row] = {}
     for transport in options.transport:

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench_lab import AREA_MB, BUILD, TREE, WHOLE_LATENCY, Lab, Row, has_workers, machine_busy_us, run
+from bench_lab import AREA_MB, BUILD, TREE, WHOLE_LATENCY, Lab, Row, machine_busy_us, run
 from host_load import Client, Load, NbdClient, VhostClient, run_load
 
 WARM_UP = 0.03  # seconds; an idle volume first renews its lease
@@ -231,7 +231,7 @@ class Xbd(Servers):
             self.start_exports(xbd)
 
     def start_exports(self, xbd: list[str]) -> None:
-        if self.layout.is_apart or not has_workers(self.lab.build()):
+        if self.layout.is_apart:
             exports = {v: [v, "--unix", self.sockets[v]["nbd"], "--vhost-user", self.sockets[v]["vhost"]] for v in self.volumes}
         else:
             exports = {"worker": [*self.volumes, "--unix", f"{self.state}/run/", "--vhost-user", f"{self.state}/run/"]}

@@ -36,8 +36,8 @@ class Linked(Target):
         if options.library:
             self.lab.run("kill", "export")
         super().__init__(f"{label}, {transport}", self.lab.library_words() if options.library else self.lab.fio_words)
-        if profile.options:  # by this tree's script, since that of another commit may lack the command
-            run(os.path.join(TREE, "scripts", "lab"), "--name", self.lab.name, "links", *profile.options.split())
+        if profile.options:
+            self.lab.run("links", *profile.options.split())
         if profile.lost_permille:
             self.lose(profile.lost_permille)
         for node in range(options.nodes - options.dead + 1, options.nodes + 1):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
-# The lab's settings. xbd.conf holds paths and the options of `up`. Scripts edit it line by line, and programs
-# of every release read it, so the packaged settings are added to a copy.
+# The lab's settings. xbd.conf holds paths and the options of `up`. Scripts edit it line by line, so the
+# packaged settings are added to a copy.
 
 write_config() {
 	local meta=$state/meta etcd=''

@@ -81,7 +81,7 @@ disk_create() {
 	local base=$disks/node$1 fuse=$state/disk/$1.fuse options=()
 	if [ "${XBD_LAB_SPARSE:-}" = 1 ]; then
 		(umask 077 && truncate -s "$(store_bytes)" "$base.store")
-	else # as --size with --quick, which older releases lack
+	else
 		(umask 077 && fallocate -l "$(store_bytes)" "$base.store") || die "cannot create $base.store"
 	fi
 	setup store format "$base.store"

@@ -2,9 +2,8 @@
 # shellcheck shell=bash
 # The export service of an exporting host. Its process in pid/HOST is unit.py, the parent of the supervisor.
 
-# Decided for each start, so that a lab of an older release moves to the service with its upgrade.
 uses_service() {
-	[[ $serve = service && $("$xbd" service --help 2>&1) = *'service run'* ]]
+	[ "$serve" = service ]
 }
 
 # The hosts of a lab share one machine, but each service needs its own host name and cache.

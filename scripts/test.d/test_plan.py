@@ -31,7 +31,7 @@ TIERS = {"quick": {"quick"}, "default": {"quick", "default"}, "full": {"quick", 
 PREREQUISITES = {
     "packages": {"Debian packages": ["scripts/package"], "Debian root": ["tests/vm/get", "root"]},
     "server": {"Debian server": ["tests/vm/get", "server"]},
-    "releases": {"released versions": ["scripts/build-release"]},
+    "releases": {"previous release": ["scripts/build-release"]},
 }
 
 

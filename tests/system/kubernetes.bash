@@ -99,7 +99,6 @@ add_image() {
 	csi-*) entry='["python3", "-B", "/test/sidecar.py", "'$short'"]' ;;
 	kubectl) entry='["kubectl"]' ;;
 	writer) entry='["python3", "/test/writer.py"]' ;;
-	xbd-csi) entry='["/test/xbd-csi"]' ;;
 	*) fail "no stand-in for the image $2" ;;
 	esac
 	mkdir -p "$dir"

@@ -96,6 +96,14 @@ follow_readme() {
 	on 1 "$create_line"
 }
 
+# export_with_client MACHINE VOLUME: a new volume in a unit of its own, with a client that stays connected.
+export_with_client() {
+	on "$1" "xbd volume create $2 --size 16M; systemctl enable --now xbd-export@$2"
+	ln -sfn "/proc/$(machine_leader "$1")/root/run/xbd/$2.nbd" "$tmp/$2.sock"
+	stdbuf -oL qemu-io -f raw -c 'write 0 4k' -c 'sleep 3600000' "nbd+unix:///$2?socket=$tmp/$2.sock" >"$tmp/$2.client" 2>&1 &
+	wait_until 60 grep -q ^wrote "$tmp/$2.client" || fail "$2 is not served: $(cat "$tmp/$2.client")"
+}
+
 # call_etcd ADDRESS METHOD: from machine 1 to that member alone; the request is on standard input.
 call_etcd() {
 	local dir

@@ -22,17 +22,17 @@ has_repaired() {
 	[ "$(counter export .co.repairs)" -ge $((repairs_before + $1)) ]
 }
 
-# begin_refill NODE [lab|released_lab]
+# begin_refill NODE
 begin_refill() {
 	repairs_before=$(counter export .co.repairs)
 	lab kill "$1"
-	"${2:-lab}" wipe "$1"
-	"${2:-lab}" start "$1"
+	lab wipe "$1"
+	lab start "$1"
 	lab xbd export status >/dev/null || true # wakes an idle volume
 }
 
 refill() {
-	begin_refill "$@"
+	begin_refill "$1"
 	wait_until 60 has_repaired $((mib * 256)) || fail "node $1 is not filled"
 	wait_until 60 all_are_synced || fail "node $1 is not synced"
 }

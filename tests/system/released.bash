@@ -1,39 +1,34 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
-# The programs of released commits. A test sources lib.bash first, then this.
+# The programs of the previous release. A test sources lib.bash first, then this.
 # shellcheck source=tests/system/released_keys.bash
 . "$(dirname "${BASH_SOURCE[0]}")/released_keys.bash"
 
-# use_release COMMIT: sets $released to its build directory; its source is in $released.source.
+# use_release: sets $released to its build directory; its source is in $released.source.
 use_release() {
-	XBD_BUILD=$build "$tree/scripts/build-release" "$1" || {
-		[ $? != 77 ] || skip "needs release $1"
-		fail "no build of release $1"
+	XBD_BUILD=$build "$tree/scripts/build-release" || {
+		[ $? != 77 ] || skip "needs the previous release"
+		fail "no build of the previous release"
 	}
-	released=$build/releases/$1
+	released=$build/release
 }
 
-# The ceiling hides this repository, which ignores the release's source. Without a commit, the version is the lower one.
+# Its packages are in $released/packages. The ceiling hides this repository, which ignores the release's source.
 package_release() {
-	GIT_CEILING_DIRECTORIES=$(realpath "$build/releases") DEB_BUILD_OPTIONS=noopt XBD_BUILD=$released \
+	# shellcheck source=scripts/common.bash
+	DEB_CFLAGS_APPEND=$(. "$tree/scripts/common.bash" && echo "$release_cflags") DEB_BUILD_OPTIONS=noopt \
+		GIT_CEILING_DIRECTORIES=$(realpath "$build") XBD_BUILD=$released \
 		"$released.source/scripts/package" >"$tmp/log" 2>&1 || fail "no packages of the release: $(tail -n 30 "$tmp/log")"
 }
 
-# A lab command with the programs of that release.
+# A lab command with the programs of the release.
 released_lab() {
 	XBD_BUILD=$released lab "$@"
 }
 
-# as_released COMMAND...: any helper, with the programs of that release.
+# as_released COMMAND...: any helper, with the programs of the release.
 as_released() {
 	build=$released XBD_BUILD=$released "$@"
-}
-
-# release_has COMMIT: the release is that commit or a later one.
-release_has() {
-	git -C "$tree" merge-base --is-ancestor "$1" "${released##*/}" 2>/dev/null && return 0
-	[ $? = 1 ] || skip "release $1 is not in the git history here"
-	return 1
 }
 
 # Start one etcd member on the exporting host, at $etcd. Afterwards $! is its process.

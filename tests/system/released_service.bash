@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
-# Nodes and export services of a release on loopback, in place of lib.bash. The test's first argument is the release, or
-# any build directory. $xbd and $xbdd are its programs, and $build has today's.
+# Nodes and export services of the previous release on loopback, in place of lib.bash. A build directory as the test's
+# first argument replaces the release. $xbd and $xbdd are its programs, and $build has today's.
 tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath "${XBD_BUILD:-$tree/build}")
-if [[ ${1:?name a release or a build directory} = */* ]]; then
+if [[ ${1:-} = */* ]]; then
 	released=$(realpath "$1")
+	shift
 else
-	XBD_BUILD=$build "$tree/scripts/build-release" "$1" || exit
-	released=$build/releases/$1
+	XBD_BUILD=$build "$tree/scripts/build-release" || exit
+	released=$build/release
 fi
 # shellcheck source=tests/unit/serve/service/lib.bash
 . "$tree/tests/unit/serve/service/lib.bash" "$released/user/cmd/xbd" "$released/user/cmd/xbdd"

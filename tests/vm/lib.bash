@@ -136,7 +136,7 @@ bond_hosts() {
 
 # ---- daemons -----------------------------------------------------------------------------------
 
-# Only paths and a key, for benchmarks that also run older releases.
+# Only paths and a key.
 configure() {
 	mkdir -p "$run"/{meta,log,pid}
 	printf 'run_dir = "%s"; meta = "%s/meta"; key_file = "%s/key";\n' "$run" "$run" "$run" >"$config"

@@ -41,7 +41,7 @@ class Host:
         self.directory, self.storage, self.settings = directory, storage, settings or {}
         self.env = {**os.environ, "PVE_DIR": directory, "PATH": f"{HERE}/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
         user = f"{release}.source/user" if release else f"{HERE}/../../../user"
-        self.plugin = f"{user}/platform/pve" if os.path.isdir(f"{user}/platform") else f"{user}/pve"
+        self.plugin = f"{user}/platform/pve"
         self.stand_ins = HERE
         if release:
             self.env["PVE_XBD"] = f"{release}/user/cmd/xbd"

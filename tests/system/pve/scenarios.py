@@ -437,16 +437,6 @@ def odd_sizes():
         one.call("free_image", name)
 
 
-def odd_sizes_and_the_release():
-    """The release would let a guest write beyond the end of such a disk."""
-    old = Host(two.directory, release=os.environ["PVE_RELEASE"])
-    odd, even = (one.call("alloc_image", 100, "raw", None, kib) for kib in (4097, 4096))
-    old.refuses("no volume", "activate_volume", odd)
-    expect(old.list_names(), [even], "the disks that the release can use")
-    for name in odd, even:
-        one.call("free_image", name)
-
-
 def tpm_state():
     """swtpm maps its device, on both hosts during a migration."""
     disk = one.call("alloc_image", 100, "raw", None, 4096)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: BSD-2-Clause
-# Without the released commits, as in an archive or a shallow clone, a test that needs one skips and gives the reason.
+# Without the previous release's commit, as in an archive or a shallow clone, a test that needs it skips and gives the reason.
 set -euo pipefail
 source=$(cd "$(dirname "$0")/../../.." && pwd)
 tree=$(mktemp -d)
@@ -30,14 +30,14 @@ expect() {
 	[[ $status = "$1" && $out = *"$2"* ]] || fail "${*:3}: exit status $status: $out"
 }
 
-expect 77 'release 74a02f9 is not in the git history' use_release 74a02f9
+expect 77 'is not in the git history' use_release
 git init -q "$tree"
-expect 77 'release 74a02f9 is not in the git history' use_release 74a02f9
-expect 77 'release 4f86350b is not in the git history' "$tree/scripts/build-release"
-expect 1 'is not a release' use_release 1234567
+expect 77 'is not in the git history' use_release
+expect 77 'is not in the git history' "$tree/scripts/build-release"
 
-# A finished build needs no history, but the order of the releases does.
-mkdir -p "$build/releases/74a02f9"
-touch "$build/releases/74a02f9/complete"
-use_release 74a02f9
-expect 77 'is not in the git history' release_has 59fb146
+# A finished build needs no history, unless it is of another release.
+mkdir "$build/release"
+echo 1234567 >"$build/release/complete"
+expect 77 'is not in the git history' use_release
+sed -n 's/^commit=//p' "$tree/scripts/build-release" >"$build/release/complete"
+expect 0 '' use_release

@@ -15,11 +15,8 @@ csi_python = custom_target('csi_python', input: csi_proto, output: 'csi_pb2.py',
         meson.project_source_root() / 'user/platform/csi/csi.proto'])
 test('csi-controller', find_program('controller_follows_the_specification'), args: [xbd, xbdd, xbd_csi, csi_python],
     suite: slow_unit, timeout: 180)
-# The releases are built only in the plain build directory.
-foreach release : sanitized ? [] : ['07cf2a32', '4f86350b', 'f5114b38', 'da805d84']
-    foreach mode : ['driver', 'upgrade']
-        suites = [release, mode] == ['07cf2a32', 'driver'] ? ['default'] : ['full']
-        test('-'.join(['csi', release, mode]), find_program('controller_follows_the_specification'),
-            args: [xbd, xbdd, xbd_csi, csi_python, mode, release], suite: ['unit', 'releases'] + suites, timeout: 300)
-    endforeach
+# The release is built only in the plain build directory.
+foreach mode, tier : sanitized ? {} : {'driver': 'default', 'upgrade': 'full'}
+    test('csi-released-' + mode, find_program('controller_follows_the_specification'),
+        args: [xbd, xbdd, xbd_csi, csi_python, mode], suite: ['unit', 'releases', tier], timeout: 300)
 endforeach

@@ -21,9 +21,7 @@ def start(*command):
 def provision():
     """Kubernetes may repeat any of these calls after the upgrade."""
     def create(*arguments, **fields):
-        created = d.call("CreateVolume", **creation(*arguments, **fields)).volume
-        created.ClearField("topology")  # the releases report none
-        return created
+        return d.call("CreateVolume", **creation(*arguments, **fields)).volume
 
     first = create("a name that must be mapped")
     taken = d.call("CreateSnapshot", source_volume_id=first.volume_id, name="s").snapshot
@@ -42,7 +40,6 @@ finally:
 
 d = start(program)
 try:
-    subprocess.check_call([program, *CONFIG, "--may-export", "secret"])
     d.refuses("FAILED_PRECONDITION", "DeleteVolume", id="secret")
     assert [entry.snapshot for entry in d.call("ListSnapshots").entries] == [snapshot]
     assert provision() == (volumes, snapshot)

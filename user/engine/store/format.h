@@ -15,8 +15,7 @@
  *
  * Formats 4 and 5 are 2 and 3 with mapped extents: when zone T is used up, further table pages lie
  * in data slots, and a page directory says where (table/map.h). A store has one of these numbers
- * from its first mapped extent or shard with a book (proto/book.h) or cut (history_format.h) until
- * a clean shutdown without any.
+ * from its first mapped extent or shard with a book (proto/book.h) or cut (history_format.h) on.
  *
  * A block of a shard lives in any slot; the table says in which, with what version and checksum.
  * Data is never overwritten in place: a write goes to a free slot and a journal record moves the

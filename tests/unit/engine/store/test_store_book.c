@@ -25,7 +25,7 @@ static void reopen(struct rig *rig)
 	assert_int_equal(rig_open(rig), 0);
 }
 
-static void the_format_is_raised_while_a_marked_shard_exists(void **state)
+static void a_marked_shard_raises_the_format(void **state)
 {
 	struct xbd_state marked = {.prom = 1, .rec.marks = XBD_MARK_BOOK};
 	struct store_op op = {.kind = STORE_STATE, .shard = SHARD, .state = &marked};
@@ -48,14 +48,14 @@ static void the_format_is_raised_while_a_marked_shard_exists(void **state)
 	op = (struct store_op){.kind = STORE_DROP, .shard = SHARD, .state = &marked};
 	assert_int_equal(rig_do(&rig, &op), 0);
 	reopen(&rig);
-	assert_int_equal(format_of(&rig), plain);
+	assert_int_equal(format_of(&rig), plain + FMT_VERSION_MAPPED);
 	rig_free(&rig);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_format_is_raised_while_a_marked_shard_exists),
+		cmocka_unit_test(a_marked_shard_raises_the_format),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

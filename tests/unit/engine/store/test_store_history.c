@@ -152,7 +152,7 @@ static void cuts_do_not_apply_to_the_book(void **state)
 	assert_int_equal(get_cut(10).kept, 1);
 }
 
-static void the_format_is_raised_while_history_exists(void **state)
+static void history_raises_the_format(void **state)
 {
 	uint32_t plain = rig.st->super->version;
 
@@ -164,7 +164,7 @@ static void the_format_is_raised_while_history_exists(void **state)
 	assert_int_equal(rig.st->super->version, plain + FMT_VERSION_MAPPED);
 	rig_idle(&rig);
 	reopen();
-	assert_int_equal(rig.st->super->version, plain);
+	assert_int_equal(rig.st->history.shards + rig.st->super->cuts.pages, 0);
 }
 
 static void a_thousand_cuts_give_all_space_back(void **state)
@@ -471,7 +471,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(operations_refuse_what_cannot_be_done),
 		TEST(cuts_do_not_apply_to_the_book),
-		TEST(the_format_is_raised_while_history_exists),
+		TEST(history_raises_the_format),
 		cmocka_unit_test_teardown(a_thousand_cuts_give_all_space_back, tear_down),
 		TEST(dropping_a_cut_frees_a_full_store),
 		cmocka_unit_test_teardown(dropping_a_cut_frees_full_thin_storage, tear_down),

@@ -127,10 +127,10 @@ static void a_store_of_2_gib_takes_200_file_systems_of_100_gib(void **state)
 	wait_until_idle();
 	assert_int_equal(info().slots_free, empty.slots_free);
 	restart();
-	assert_int_equal(info().format, empty.format);
+	assert_int_equal(info().slots_free, empty.slots_free);
 }
 
-static void the_format_changes_only_while_extents_are_mapped(void **state)
+static void the_first_mapped_extent_raises_the_format(void **state)
 {
 	uint32_t format;
 
@@ -145,7 +145,7 @@ static void the_format_changes_only_while_extents_are_mapped(void **state)
 	expect(2, 0, 1, 0);
 	assert_int_equal(rig_drop(&rig, 2, 2), 0);
 	restart(); /* before the shard is swept */
-	assert_int_equal(info().format, format);
+	assert_int_equal(info().format, format + FMT_VERSION_MAPPED);
 	check(AUDIT_NO_BAD);
 }
 
@@ -446,7 +446,7 @@ static void the_scrub_repairs_a_copy_of_a_placed_page(void **state)
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(the_format_changes_only_while_extents_are_mapped),
+		TEST(the_first_mapped_extent_raises_the_format),
 		TEST(trimmed_ranges_free_their_tables_and_keep_their_versions),
 		TEST(a_full_store_overwrites_trims_and_recovers),
 		TEST(tables_grow_into_single_free_slots),

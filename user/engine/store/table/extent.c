@@ -53,20 +53,7 @@ int table_raise_format(struct store *st)
 
 void table_end_close(struct store *st)
 {
-	const struct tables *t = st->tables;
-
 	pool_trim(st, true);
-	for (uint32_t ext = st->super->extents; ext < t->end; ext++)
-		if (t->extents[ext].shard)
-			return;
-	for (uint32_t i = 0; i < st->shards.end; i++)
-		if (shard_at(st, i)->known && shard_state_has_book(&shard_at(st, i)->page.state))
-			return;
-	if (fmt_is_mapped(st->super) && !t->map.dirty && !st->history.shards &&
-	    !st->super->cuts.pages) {
-		st->super->version -= FMT_VERSION_MAPPED;
-		st->super->dir = (struct fmt_dir_name){0};
-	}
 }
 
 int extents_prepare(struct store *st, uint32_t count)

@@ -192,7 +192,7 @@ uint64_t table_count_gain(const struct store *st);
 bool table_wants_space_back(const struct store *st);
 bool table_wants_kicks(const struct store *st);
 void table_count_kick(struct store *st);
-/* The last checkpoint has ended. A store that does not need format 4 or 5 gets its old one back. */
+/* The last checkpoint has ended. */
 void table_end_close(struct store *st);
 
 /* --- checkpoints --- */

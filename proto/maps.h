@@ -143,19 +143,19 @@ struct xbd_queue {
 };
 
 /* What `xbd host check` has found about zero-copy mode, unless that was a fault. */
-enum xbd_checked { XBD_UNCHECKED, XBD_CHECK_PASSED, XBD_CHECK_UNSUPPORTED };
+enum xbd_checked : __u16 { XBD_UNCHECKED, XBD_CHECK_PASSED, XBD_CHECK_UNSUPPORTED };
 
 /*
  * Map `port_1`, mmap-able, one element: what the daemons and the owner of a network port share. The
- * program does not read it. Older versions lack it; it is bound to their program later.
+ * program does not read it.
  */
 struct xbd_port {
-	__u64 released_ns;  /* until then (CLOCK_BOOTTIME) daemons have no socket here */
-	__u64 drops_ns;	    /* since then ... */
-	__u32 drops;	    /* ... so many zero-copy binds have dropped the link */
-	__u32 mtu;	    /* for which the next three hold; 0 = for none */
-	__u32 best;	    /* enum net_level: better ones have failed */
-	__u16 checked;	    /* enum xbd_checked */
+	__u64 released_ns; /* until then (CLOCK_BOOTTIME) daemons have no socket here */
+	__u64 drops_ns;	   /* since then ... */
+	__u32 drops;	   /* ... so many zero-copy binds have dropped the link */
+	__u32 mtu;	   /* for which the next three hold; 0 = for none */
+	__u32 best;	   /* enum net_level: better ones have failed */
+	enum xbd_checked checked;
 	__u16 is_temporary; /* 1 = attached for a test: no other process may keep it */
 	char evidence[160];
 	char ahead[32]; /* a program in the dispatcher that ends the chain before ours */

@@ -124,7 +124,7 @@
 	X(REVISION, 56, 1, REVISION, "offer a revision of the metadata")                           \
 	X(REVISION_R, 57, 0, REVISION, "the revision that the store keeps")
 
-enum xbd_type {
+enum xbd_type : __u8 {
 #define X(name, value, to_store, body, text) XBD_T_##name = value,
 	XBD_TYPES(X)
 #undef X
@@ -188,17 +188,17 @@ enum xbd_status {
  * the public all-zero key, for clusters without keys of their own: integrity, no authentication.
  */
 struct xbd_hdr {
-	__u8 magic;   /*  0 XBD_MAGIC */
-	__u8 version; /*  1 XBD_VERSION */
-	__u8 type;    /*  2 enum xbd_type */
-	__u8 flags;   /*  3 XBD_F_* */
-	__u32 shard;  /*  4 < XBD_SHARDS_MAX */
-	__u64 ver;    /*  8 version; requests without one: epoch << 40 | request number */
-	__u32 block;  /* 16 first block of the operation, in the shard (REGIONS: first region;
-		       *    STATE_R: the shard; INFO_R: highest number of a shard ever held) */
-	__u8 frag;    /* 20 index of this fragment in the operation */
-	__u8 nfrag;   /* 21 fragments of the operation; 0 = no data */
-	__u16 len;    /* 22 bytes of body in this packet */
+	__u8 magic;	    /*  0 XBD_MAGIC */
+	__u8 version;	    /*  1 XBD_VERSION */
+	enum xbd_type type; /*  2 */
+	__u8 flags;	    /*  3 XBD_F_* */
+	__u32 shard;	    /*  4 < XBD_SHARDS_MAX */
+	__u64 ver;	    /*  8 version; requests without one: epoch << 40 | request number */
+	__u32 block;	    /* 16 first block of the operation, in the shard (REGIONS: first region;
+			     *    STATE_R: the shard; INFO_R: highest shard number ever held) */
+	__u8 frag;	    /* 20 index of this fragment in the operation */
+	__u8 nfrag;	    /* 21 fragments of the operation; 0 = no data */
+	__u16 len;	    /* 22 bytes of body in this packet */
 	__u32 crc;    /* 24 CRC32C: FRAG: of the whole block this fragment is part of, seeded by
 		       *    xbd_crc_seed(shard, block, ver of content); else of the body, seed 0.
 		       *    0 if the body is sealed */

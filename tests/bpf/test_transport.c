@@ -127,6 +127,8 @@ static void store_rx(void *ctx, const struct xbd_msg *m)
 	case XBD_T_RETIRE:
 		loop_stop(&s->loop);
 		break;
+	default:
+		break;
 	}
 }
 

@@ -126,14 +126,14 @@ struct fmt_link {
 	uint32_t pages;	  /* this one and those before */
 };
 
-enum fmt_scrub_state { FMT_SCRUB_NONE, FMT_SCRUB_RUNNING, FMT_SCRUB_ENDED };
+enum fmt_scrub_state : uint32_t { FMT_SCRUB_NONE, FMT_SCRUB_RUNNING, FMT_SCRUB_ENDED };
 
 /* Times are nanoseconds since 1970. */
 struct fmt_scrub {
 	uint64_t began_ns;	     /*  0 of the latest pass */
 	uint64_t ended_ns;	     /*  8 of the last complete pass; 0 = none is known */
 	uint64_t blocks;	     /* 16 with data, that the running pass has read */
-	uint32_t state;		     /* 24 of the latest pass: enum fmt_scrub_state */
+	enum fmt_scrub_state state;  /* 24 of the latest pass */
 	uint32_t shard, block, page; /* 28 next to read; page: of the shard's history */
 };
 
@@ -246,7 +246,7 @@ struct fmt_table {
 	};
 };
 
-enum fmt_dir_kind {
+enum fmt_dir_kind : uint8_t {
 	FMT_DIR_ZERO,  /* a run of entries with FMT_LOW_NONE, */
 	FMT_DIR_TRIM,  /* ... FMT_LOW_TRIM, */
 	FMT_DIR_BAD,   /* ... FMT_LOW_BAD */
@@ -254,12 +254,12 @@ enum fmt_dir_kind {
 };
 
 struct fmt_dir_item {
-	uint64_t gen;	      /*  0 of the shard */
-	uint16_t shard;	      /*  8 */
-	uint16_t extent;      /* 10 in the shard */
-	uint8_t page;	      /* 12 in the extent */
-	uint8_t kind;	      /* 13 enum fmt_dir_kind */
-	uint8_t first, count; /* 14 a run: its entries; a place: low and high byte of the stamp */
+	uint64_t gen;		/*  0 of the shard */
+	uint16_t shard;		/*  8 */
+	uint16_t extent;	/* 10 in the shard */
+	uint8_t page;		/* 12 in the extent */
+	enum fmt_dir_kind kind; /* 13 */
+	uint8_t first, count;	/* 14 a run: its entries; a place: low and high byte of the stamp */
 	union {
 		uint64_t slot[2]; /* 16 of both copies */
 		struct {
@@ -357,7 +357,7 @@ static inline uint32_t fmt_bucket_of(uint32_t shard_page)
 	return 1 + shard_page % (FMT_BUCKETS - 1);
 }
 
-enum fmt_record_type {
+enum fmt_record_type : uint8_t {
 	REC_WRITE = 1, /* blocks move to slots, where ver is higher */
 	REC_ZERO,      /* blocks become zeroes, where ver is higher */
 	REC_REPAIR,    /* one block becomes this, whatever it was */
@@ -373,7 +373,7 @@ enum fmt_record_type {
 
 /* A record: this, then more checksums (WRITE of count > 2) or struct xbd_state (STATE, DROP). */
 struct fmt_record {
-	uint8_t type;	 /*  0 enum fmt_record_type */
+	enum fmt_record_type type; /*  0 */
 	uint8_t flags;	 /*  1 STORE_F_TRIM, STORE_F_ZERO; above: `high` of the slot (format 3) */
 	uint16_t count;	 /*  2 blocks */
 	uint16_t shard;	 /*  4 */

@@ -44,7 +44,7 @@
 #define FMT_CHAIN_MAGIC 0x31434258u /* "XBC1" */
 #define FMT_CHAIN_ITEMS 126u
 
-enum fmt_kept_kind {
+enum fmt_kept_kind : uint8_t {
 	KEPT_ADD,    /* the version is kept, unless it is already */
 	KEPT_REMOVE, /* the versions above `ver` and up to `cut` are removed */
 	KEPT_PUT,    /* like ADD, but one that is not damaged replaces the same version */
@@ -52,13 +52,13 @@ enum fmt_kept_kind {
 };
 
 struct fmt_kept {
-	uint64_t ver;  /*  0 */
-	uint64_t slot; /*  8 as in struct entry */
-	uint64_t cut;  /* 16 ADD, PUT: the cut whose space it counts as, 0 = none; */
-	uint32_t crc;  /* 24 */
-	uint16_t tag;  /* 28 ... and its tag */
-	uint8_t entry; /* 30 of the table page */
-	uint8_t kind;  /* 31 enum fmt_kept_kind */
+	uint64_t ver;		 /*  0 */
+	uint64_t slot;		 /*  8 as in struct entry */
+	uint64_t cut;		 /* 16 ADD, PUT: the cut whose space it counts as, 0 = none; */
+	uint32_t crc;		 /* 24 */
+	uint16_t tag;		 /* 28 ... and its tag */
+	uint8_t entry;		 /* 30 of the table page */
+	enum fmt_kept_kind kind; /* 31 */
 };
 
 /* A shard with history has an item with FMT_CUT_SHARD, then one for each cut, ascending. */

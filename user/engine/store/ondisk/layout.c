@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Where the zones lie, and the checks common to all pages. */
+#include <stdckdint.h>
 #include <string.h>
 
 #include "engine/store/internal.h"
@@ -169,10 +170,12 @@ static bool has_valid_slots(const struct fmt_super *sb)
 	       sb->slots_before <= FMT_SLOT_HIGHS * (uint64_t)FMT_SLOT_LOWS - 1 - slots;
 }
 
-/* Takes differences, because a sum could overflow. */
 static bool zone_fits(uint64_t at, uint64_t pages, uint64_t end)
 {
-	return at % FMT_PAGE == 0 && at <= end && pages <= (end - at) / FMT_PAGE;
+	uint64_t bytes, zone_end;
+
+	return at % FMT_PAGE == 0 && !ckd_mul(&bytes, pages, FMT_PAGE) &&
+	       !ckd_add(&zone_end, at, bytes) && zone_end <= end;
 }
 
 int layout_check(const struct fmt_super *sb, uint64_t disk_bytes)

@@ -39,7 +39,7 @@ struct store;
 
 struct map_run {
 	uint64_t ver;
-	uint8_t kind; /* enum fmt_dir_kind */
+	enum fmt_dir_kind kind;
 	uint8_t first, count;
 };
 

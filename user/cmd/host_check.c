@@ -112,7 +112,7 @@ static json_t *run_json(const struct run *r)
 	for (unsigned i = 0; i < r->check.n; i++)
 		json_array_append_new(ports, port_json(&r->check.port[i]));
 	return json_pack("{s:s, s:s, s:b, s:o, s:o}", "version", XBD_VERSION_TEXT, "peer", r->peer,
-			 "peer_checks_pattern", r->check.trial.exchange.has_pattern, "control",
+			 "peer_checks_pattern", true, "control",
 			 result_json(NET_LEVEL_UDP, &r->check.trial.control), "ports", ports);
 }
 

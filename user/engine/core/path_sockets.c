@@ -83,7 +83,7 @@ struct path_lane path_make_lane(struct path_choice *c, struct path p)
 
 void path_probe(struct path_choice *c, uint64_t now, const struct path_lane *lane)
 {
-	/* Old nodes limit the rate of PINGs without a body. */
+	/* There is no length until the node has replied once. */
 	send_probe(c, now, lane->path, !lane->len, lane->len);
 }
 

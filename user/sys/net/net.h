@@ -280,9 +280,8 @@ int net_fd(struct net *n);
 	X(SET, "asked for")                                                                        \
 	X(UNHEARD, "the node has not replied yet")                                                 \
 	X(UNTESTED, "larger packets have not been tested yet")                                     \
-	X(OLD, "the node runs an older xbdd, so the route's MTU of %u applies")                    \
 	X(NO_THIRDS, "the route's MTU is %u, which allows 1368 bytes, but the node has a smaller " \
-		     "MTU or an older xbdd")                                                       \
+		     "MTU")                                                                        \
 	X(ROUTE, "the route's MTU is %u")                                                          \
 	X(LOST, "larger packets are lost although this host's MTU is %u: a switch on the path or " \
 		"the node has a smaller MTU")                                                      \

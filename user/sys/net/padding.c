@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#define MARK_BYTES 8u
-
 /* As proto/wire.md specifies: no byte is 0, and the period is no power of two. */
 static uint8_t pattern[XBD_FRAG_MAX];
 
@@ -19,14 +17,10 @@ const uint8_t *padding_get(void)
 	return pattern;
 }
 
-enum padding padding_check(const struct xbd_msg *m)
+bool padding_is_intact(const struct xbd_msg *m)
 {
 	uint32_t first = m->rest ? m->first : m->h.len;
 
-	if (first < MARK_BYTES || memcmp(m->body, pattern, MARK_BYTES) != 0)
-		return PADDING_OTHER;
-	if (memcmp(m->body, pattern, first) != 0 ||
-	    (m->rest && memcmp(m->rest, pattern + first, m->h.len - first) != 0))
-		return PADDING_DAMAGED;
-	return PADDING_INTACT;
+	return !memcmp(m->body, pattern, first) &&
+	       (!m->rest || !memcmp(m->rest, pattern + first, m->h.len - first));
 }

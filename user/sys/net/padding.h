@@ -8,7 +8,6 @@
 /* XBD_FRAG_MAX bytes, of which a probe takes the first. */
 const uint8_t *padding_get(void);
 
-enum padding { PADDING_INTACT, PADDING_DAMAGED, PADDING_OTHER /* as older versions send */ };
-enum padding padding_check(const struct xbd_msg *m);
+bool padding_is_intact(const struct xbd_msg *m);
 
 #endif

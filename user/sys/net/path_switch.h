@@ -29,7 +29,7 @@ static inline void path_switch_note_sent(struct net *n, uint32_t peer, const str
 		path_note_request(&n->peers.peer[peer].paths->choice, loop_now(n->l));
 }
 
-/* `ver` of probes, which nodes of all versions return. */
+/* `ver` of probes, which nodes return. */
 #define PROBE_VER 0x68746170u
 
 bool path_switch_take_unusual(struct net *n, struct xbd_msg *m, uint8_t socket);

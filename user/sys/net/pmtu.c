@@ -141,7 +141,7 @@ uint32_t pmtu_probe_len(const struct net *n, uint32_t node, uint32_t handle)
 	const struct peer *p = &n->peers.peer[node], *at = &n->peers.peer[handle];
 	uint8_t step;
 
-	if (!is_searched(n, node) || p->pmtu.kind != PMTU_SEARCHING)
+	if (!is_searched(n, node) || !p->pmtu.has_answered)
 		return 0;
 	if (handle == node)
 		return p->frag_len;
@@ -209,13 +209,6 @@ static uint64_t restore_time(uint64_t now, uint64_t stamp)
 	return t <= now ? t : t - XBD_STAMP_MASK - 1;
 }
 
-static enum pmtu_sizes sizes_of(const struct xbd_hdr *pong)
-{
-	if (pong->commit < XBD_FRAG_MIN)
-		return PMTU_SIZES_UNTESTED;
-	return pong->count & XBD_PONG_THIRDS ? PMTU_SIZES_ALL : PMTU_SIZES_NO_THIRDS;
-}
-
 bool pmtu_take_answer(struct net *n, const struct xbd_msg *m)
 {
 	struct peer *p = &n->peers.peer[m->from];
@@ -227,7 +220,7 @@ bool pmtu_take_answer(struct net *n, const struct xbd_msg *m)
 	if (!m->h.len && m->h.ver2 >= HUNG_NS)
 		return false;
 	if (!pmtu_search_take_answer(&p->pmtu, now, restore_time(now, m->h.stamp),
-				     pmtu_step_of(m->h.len), sizes_of(&m->h)))
+				     pmtu_step_of(m->h.len), m->h.count & XBD_PONG_THIRDS))
 		return false;
 	apply_step(n, m->from, before);
 	schedule_search(n, &p->pmtu);
@@ -253,15 +246,15 @@ static enum net_limit limit_of(const struct net *n, const struct peer *p)
 		return NET_LIMIT_SET;
 	if (p->pmtu.use == PMTU_NONE)
 		return NET_LIMIT_ALL_LOST;
-	if (p->pmtu.kind == PMTU_UNANSWERED)
+	if (!p->pmtu.has_answered)
 		return NET_LIMIT_UNHEARD;
 	if (p->pmtu.use == PMTU_4K)
 		return NET_LIMIT_NONE;
-	if (p->pmtu.top == PMTU_THIRD && p->pmtu.kind == PMTU_SEARCHING && !p->pmtu.thirds)
+	if (p->pmtu.top == PMTU_THIRD && !p->pmtu.thirds)
 		return NET_LIMIT_NO_THIRDS;
-	if (p->pmtu.use < p->pmtu.top && p->pmtu.kind == PMTU_SEARCHING)
+	if (p->pmtu.use < p->pmtu.top)
 		return pmtu_search_loses_longer(&p->pmtu) ? NET_LIMIT_LOST : NET_LIMIT_UNTESTED;
-	return p->pmtu.kind == PMTU_UNSUPPORTED ? NET_LIMIT_OLD : NET_LIMIT_ROUTE;
+	return NET_LIMIT_ROUTE;
 }
 
 void net_get_pmtu(const struct net *n, uint32_t peer, struct net_pmtu *out)

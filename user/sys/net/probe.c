@@ -121,8 +121,6 @@ void probe_note_sent(struct net *n, uint32_t peer, uint8_t type)
 	if (peer >= n->peers.count || !n->ops->offload_changed)
 		return;
 	p = &n->peers.peer[peer];
-	if (p->pmtu.kind == PMTU_UNSUPPORTED) /* it drops PINGs with a body */
-		return;
 	offload_check_want(&p->offloads, loop_now(n->l));
 	if (p->offloads.at != loop_now(n->l))
 		return;
@@ -130,7 +128,7 @@ void probe_note_sent(struct net *n, uint32_t peer, uint8_t type)
 	loop_timer_set(n->l, &n->probe_timer, p->offloads.at);
 }
 
-/* Older nodes answer each PING once, without any offload and with `block` 0. */
+/* A node that cannot use the offload replies once, with `block` 0. */
 static void take_answer(struct net *n, const struct xbd_msg *m, uint8_t way)
 {
 	struct offload_check *c = &n->peers.peer[m->from].offloads;

@@ -131,7 +131,7 @@ static void a_read_says_what_its_answer_may_be_like(void **state)
 static void a_packet_for_several_nodes_has_a_length_that_each_takes(void **state)
 {
 	static const uint32_t cases[][3] = {
-		{1368, 1368, 1368}, {1368, 1024, 1024}, {4096, 1368, 1024},
+		{1368, 1368, 1368}, {1368, 1024, 1024}, {4096, 1368, 1368},
 		{1368, 0, 1024},    {4096, 2048, 2048},
 	};
 	struct frag_rule rule;

@@ -22,12 +22,12 @@ struct flight {
 struct link {
 	struct pmtu_search p;
 	uint64_t now, rtt;
-	uint8_t longest;     /* step that gets through */
-	unsigned loss;	     /* percent, each way */
-	bool cut, old, hung; /* hung: XDP answers, the daemon does not */
-	bool no_thirds;	     /* the daemon does not know them */
-	bool drops_thirds;   /* an older XDP program is in front of it */
-	bool data;	     /* clients are at work */
+	uint8_t longest;   /* step that gets through */
+	unsigned loss;	   /* percent, each way */
+	bool cut, hung;	   /* hung: XDP answers, the daemon does not */
+	bool no_thirds;	   /* the peer's MTU is too small for them */
+	bool drops_thirds; /* a switch on the path does */
+	bool data;	   /* clients are at work */
 	uint32_t probes, bytes;
 	unsigned seed;
 	struct flight flight[FLIGHTS];
@@ -54,16 +54,9 @@ static void send_probe(struct link *l, uint8_t step)
 	assert_false(step == PMTU_THIRD && !l->p.thirds);
 	if (step == PMTU_THIRD && (l->no_thirds || l->drops_thirds))
 		return;
-	if (l->cut || step > l->longest || lost(l) || (step && (l->old || l->hung)))
+	if (l->cut || step > l->longest || lost(l) || (step && l->hung))
 		return;
 	l->flight[l->next++ % FLIGHTS] = (struct flight){l->now + l->rtt, l->now, step};
-}
-
-static enum pmtu_sizes sizes(const struct link *l)
-{
-	if (l->old)
-		return PMTU_SIZES_UNTESTED;
-	return l->no_thirds ? PMTU_SIZES_NO_THIRDS : PMTU_SIZES_ALL;
 }
 
 static void step_ms(struct link *l)
@@ -79,8 +72,8 @@ static void step_ms(struct link *l)
 		l->flight[i].at = 0;
 		/* the caller tells a hanging daemon from one that runs */
 		if (!l->hung)
-			assert_true(
-				pmtu_search_take_answer(&l->p, l->now, f.sent, f.step, sizes(l)));
+			assert_true(pmtu_search_take_answer(&l->p, l->now, f.sent, f.step,
+							    !l->no_thirds));
 	}
 	if (l->data)
 		pmtu_search_note_data(&l->p, l->now);
@@ -252,37 +245,21 @@ static void who_is_silent_has_no_small_path(void **state)
 	}
 }
 
-static void towards_an_old_peer_the_route_decides(void **state)
+static void thirds_are_used_only_while_the_peer_and_the_path_take_them(void **state)
 {
-	struct link l;
-
-	start(&l, PMTU_1K, 0, 1);
-	l.old = l.data = true;
-	assert_in_range(until(&l, PMTU_4K, 100), 0, 5);
-	pmtu_search_set_max(&l.p, l.now, PMTU_2K);
-	run(&l, 10000);
-	assert_int_equal(l.p.use, PMTU_2K);
-	l.old = false; /* updated */
-	assert_in_range(until(&l, PMTU_1K, 10000), 0, 5100);
-	l.old = true; /* and back */
-	assert_in_range(until(&l, PMTU_2K, 10000), 0, 1500);
-}
-
-static void thirds_are_used_only_while_the_peer_and_its_xdp_program_take_them(void **state)
-{
-	for (unsigned how = 0; how < 6; how++) {
+	for (unsigned how = 0; how < 4; how++) {
 		struct link l;
-		bool *older = how % 3 == 0 ? &l.no_thirds : how % 3 == 1 ? &l.drops_thirds : &l.old;
+		bool *refuses = how % 2 ? &l.drops_thirds : &l.no_thirds;
 
 		start(&l, PMTU_THIRD, 0, 1);
-		if (how < 3 || older == &l.old) /* else a switch is the limit, not the route */
+		if (how < 2) /* else a switch is the limit, not the route */
 			pmtu_search_set_max(&l.p, l.now, PMTU_THIRD);
-		l.data = *older = true;
+		l.data = *refuses = true;
 		assert_int_equal(until(&l, PMTU_THIRD, 10000), 10000);
 		assert_int_equal(l.p.use, PMTU_1K);
-		*older = false;
+		*refuses = false;
 		assert_in_range(until(&l, PMTU_THIRD, 10000), 0, 5100);
-		*older = true;
+		*refuses = true;
 		assert_in_range(until(&l, PMTU_1K, 10000), 0, 600);
 	}
 }
@@ -361,11 +338,11 @@ static void an_answer_counts_once_and_for_its_question(void **state)
 
 	pmtu_search_init(&p, now, PMTU_4K);
 	assert_int_equal(pmtu_search_next_probes(&p, now), 1);
-	assert_false(pmtu_search_take_answer(&p, now, 0, PMTU_NONE, PMTU_SIZES_ALL));
-	assert_false(pmtu_search_take_answer(&p, now, now - 1, PMTU_NONE, PMTU_SIZES_ALL));
-	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_4K, PMTU_SIZES_ALL));
-	assert_true(pmtu_search_take_answer(&p, now, now, PMTU_NONE, PMTU_SIZES_ALL));
-	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_NONE, PMTU_SIZES_ALL));
+	assert_false(pmtu_search_take_answer(&p, now, 0, PMTU_NONE, true));
+	assert_false(pmtu_search_take_answer(&p, now, now - 1, PMTU_NONE, true));
+	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_4K, true));
+	assert_true(pmtu_search_take_answer(&p, now, now, PMTU_NONE, true));
+	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_NONE, true));
 	assert_int_equal(p.use, PMTU_1K);
 }
 
@@ -380,8 +357,7 @@ int main(void)
 		cmocka_unit_test(loss_is_no_small_path),
 		cmocka_unit_test(that_no_data_gets_through_is_said_and_taken_back),
 		cmocka_unit_test(who_is_silent_has_no_small_path),
-		cmocka_unit_test(towards_an_old_peer_the_route_decides),
-		cmocka_unit_test(thirds_are_used_only_while_the_peer_and_its_xdp_program_take_them),
+		cmocka_unit_test(thirds_are_used_only_while_the_peer_and_the_path_take_them),
 		cmocka_unit_test(a_shrinking_path_skips_thirds_for_a_peer_without_them),
 		cmocka_unit_test(probes_do_not_fill_a_slow_link),
 		cmocka_unit_test(only_lost_probes_show_a_small_path),

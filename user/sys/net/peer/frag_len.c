@@ -24,7 +24,6 @@ void frag_rule_init(struct frag_rule *r, uint32_t fixed, uint32_t mtu)
 uint32_t frag_len_for(const struct frag_rule *r, const struct peer *const *to, unsigned count)
 {
 	uint32_t len = XBD_FRAG_MAX;
-	unsigned thirds = 0;
 
 	if (r->fixed)
 		return r->usual;
@@ -33,12 +32,7 @@ uint32_t frag_len_for(const struct frag_rule *r, const struct peer *const *to, u
 
 		one = min_u64(one, r->longest);
 		len = min_u64(one, len);
-		thirds += one == XBD_FRAG_THIRD;
 	}
-	/* a peer that takes longer fragments may be too old for thirds, or its XDP program may be
-	 */
-	if (len == XBD_FRAG_THIRD && thirds < count)
-		len = XBD_FRAG_MIN;
 	XBD_ASSERT(frag_len_is_valid(len));
 	return len;
 }

@@ -16,7 +16,6 @@
 #define ROUND_NS      (25 * NS_MS)    /* between rounds as long as that is so */
 #define NONE_NS	      (200 * NS_MS)   /* ... while no size gets through */
 #define SLOW_NS	      (1000 * NS_MS)  /* ... while the peer is silent */
-#define OLD_NS	      (5000 * NS_MS)  /* is it still an old one? */
 #define RETRY_NS      (3000 * NS_MS)  /* until larger ones are tried again */
 #define RETRY_MAX     (60000 * NS_MS)
 #define RTT_MAX	      (250 * NS_MS) /* a longer one is a stall */
@@ -88,7 +87,7 @@ void pmtu_search_set_max(struct pmtu_search *p, uint64_t now, uint8_t top)
 	p->top = top;
 	p->retry_ns = RETRY_NS;
 	p->larger_at = now;
-	if (p->use > top || p->kind == PMTU_UNSUPPORTED)
+	if (p->use > top)
 		use_step(p, now, top);
 	p->at = now;
 }
@@ -104,7 +103,7 @@ void pmtu_search_note_data(struct pmtu_search *p, uint64_t now)
 	p->data_at = now;
 	if (p->silent >= SILENT_MAX && now - p->asked_at >= SLOW_NS && now < p->at)
 		p->at = now;
-	if (p->kind == PMTU_SEARCHING && !p->waits && now < p->at &&
+	if (p->has_answered && !p->waits && now < p->at &&
 	    now - p->asked_at >= at_least(DATA_NS, 8 * p->rtt_ns))
 		p->at = now;
 }
@@ -115,7 +114,7 @@ static uint64_t answer_timeout(const struct pmtu_search *p, uint64_t now)
 {
 	if (p->silent >= SILENT_MAX)
 		return pause_ns(p, now, SLOW_NS);
-	if (p->kind == PMTU_SEARCHING && p->use == PMTU_NONE)
+	if (p->has_answered && p->use == PMTU_NONE)
 		return NONE_NS;
 	return p->waits ? at_least(ROUND_NS, p->rtt_ns) << p->silent / 4
 			: at_least(ANSWER_NS, 2 * p->rtt_ns);
@@ -127,7 +126,7 @@ static uint8_t choose_probes(struct pmtu_search *p, uint64_t now)
 	uint8_t ask;
 
 	/* Until anything comes back, long probes prove nothing, and would only lengthen a queue. */
-	if (p->kind != PMTU_SEARCHING || p->silent >= 3)
+	if (!p->has_answered || p->silent >= 3)
 		return step_bit(PMTU_NONE);
 	if (p->waits || p->use == PMTU_NONE)
 		return step_range(PMTU_NONE, p->use == PMTU_NONE ? PMTU_1K : p->use);
@@ -204,24 +203,7 @@ static void count_losses(struct pmtu_search *p, struct pmtu_round *r, uint8_t st
 	}
 }
 
-/* A probe without a body was answered: does the peer also answer those with one? */
-static void learn_kind(struct pmtu_search *p, uint64_t now, bool sized)
-{
-	enum pmtu_kind kind = sized ? PMTU_SEARCHING : PMTU_UNSUPPORTED;
-
-	if (p->kind != kind) {
-		/* the peer was upgraded: start with the length in use, which may be right */
-		uint8_t first = p->kind == PMTU_UNSUPPORTED ? p->use : PMTU_1K;
-
-		p->kind = kind;
-		p->larger_at = now;
-		use_step(p, now, sized ? first : p->top);
-	}
-	if (!sized)
-		p->at = now + pause_ns(p, now, OLD_NS);
-}
-
-/* Each answer states it anew: the peer may have been upgraded or downgraded. */
+/* Each answer states it anew: the peer's MTU may have changed. */
 static void learn_thirds(struct pmtu_search *p, uint64_t now, bool thirds)
 {
 	if (thirds == p->thirds)
@@ -259,7 +241,7 @@ static void judge_step(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8
 }
 
 bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8_t step,
-			     enum pmtu_sizes sizes)
+			     bool thirds)
 {
 	struct pmtu_round *r = find_round(p, sent);
 
@@ -271,11 +253,12 @@ bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent,
 	if (p->silent >= SILENT_MAX) /* the peer is back */
 		p->at = now;
 	p->silent = 0;
-	learn_thirds(p, now, sizes == PMTU_SIZES_ALL);
-	if (step == PMTU_NONE)
-		learn_kind(p, now, sizes != PMTU_SIZES_UNTESTED);
-	if (p->kind != PMTU_SEARCHING)
-		return true;
+	learn_thirds(p, now, thirds);
+	if (!p->has_answered) {
+		p->has_answered = true;
+		p->larger_at = now;
+		use_step(p, now, PMTU_1K);
+	}
 	count_losses(p, r, step);
 	judge_step(p, now, sent, step);
 	return true;

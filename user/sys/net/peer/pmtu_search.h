@@ -25,21 +25,8 @@ struct pmtu_round {
 	uint8_t sent, back, missed; /* a bit per step */
 };
 
-enum pmtu_kind {
-	PMTU_UNANSWERED,  /* the peer has not answered yet */
-	PMTU_UNSUPPORTED, /* answers only what has no body: the route's MTU has to do */
-	PMTU_SEARCHING,	  /* answers probes */
-};
-
-/* What an answer states about its sender. */
-enum pmtu_sizes {
-	PMTU_SIZES_UNTESTED,  /* it answers no probes with a body */
-	PMTU_SIZES_NO_THIRDS, /* it takes powers of two only */
-	PMTU_SIZES_ALL,
-};
-
 struct pmtu_search {
-	enum pmtu_kind kind;
+	bool has_answered;
 	uint8_t top; /* step: the route takes no more */
 	uint8_t use; /* step: the longest that gets through; PMTU_NONE = no data does */
 	uint8_t lost[PMTU_STEPS]; /* rounds in a row in which only smaller ones came back */
@@ -66,7 +53,7 @@ void pmtu_search_note_data(struct pmtu_search *p, uint64_t now);
 uint8_t pmtu_search_next_probes(struct pmtu_search *p, uint64_t now);
 /* Take the answer to a probe that was sent at `sent`. False = it answers none, or came twice. */
 bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8_t step,
-			     enum pmtu_sizes sizes);
+			     bool thirds);
 /* Are longer probes lost? Those to a slow peer may only be late, or not sent yet. */
 bool pmtu_search_loses_longer(const struct pmtu_search *p);
 

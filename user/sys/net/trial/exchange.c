@@ -60,15 +60,6 @@ bool exchange_send(struct exchange *e, uint32_t len, bool by_xdp)
 	return true;
 }
 
-static bool is_body_intact(struct exchange *e, const struct xbd_msg *m)
-{
-	static const uint8_t zeros[XBD_FRAG_MAX];
-	enum padding found = padding_check(m);
-
-	e->has_pattern |= found == PADDING_INTACT;
-	return found == PADDING_INTACT || (!e->has_pattern && !memcmp(m->body, zeros, m->h.len));
-}
-
 /* XDP has checked the header of a frame, so whatever is wrong with it now is damage. */
 static void take_reply(struct burst *b, uint8_t *packet, uint32_t len, bool by_xdp)
 {
@@ -82,7 +73,7 @@ static void take_reply(struct burst *b, uint8_t *packet, uint32_t len, bool by_x
 	b->replies++;
 	b->tally->by_xdp += by_xdp;
 	if (!is_valid || m.h.len != b->len ||
-	    seal_open(b->e->sealer, b->e->keys, &m) != XBD_V_ACCEPTED || !is_body_intact(b->e, &m))
+	    seal_open(b->e->sealer, b->e->keys, &m) != XBD_V_ACCEPTED || !padding_is_intact(&m))
 		b->tally->damaged_in++;
 	else if (m.h.count & XBD_PONG_DAMAGED)
 		b->tally->damaged_out++;

@@ -21,7 +21,6 @@ struct exchange {
 	int socket;
 	struct xskq *xsk; /* NULL = none, or it is not read */
 	uint64_t stamp;	  /* of the last PING */
-	bool has_pattern; /* the node sends one; older ones send zeros */
 };
 
 /* False = it could not be sent. */

@@ -57,7 +57,7 @@ struct xbd_endpoint {
 /* Map `about`, one element: can a daemon share these maps? */
 struct xbd_about {
 	__u32 layout;  /* XBD_MAPS_LAYOUT */
-	__u32 flows;   /* id of the attached program's map `flows`; 0 = it has none */
+	__u32 flows;   /* id of the attached program's map `flows`; only 0.1.6 reads it */
 	__u64 program; /* checksum of the program that is attached */
 };
 
@@ -71,10 +71,9 @@ struct xbd_store {
 	__u32 queue;   /* one of its receive queues, XBD_QUEUES_MAX = it has none */
 	__u64 wanted;  /* receive queues that it was told to take, a bit each; 0 = a fair share */
 	__u64 left_ns; /* CLOCK_BOOTTIME when its daemon ended; 0 = it has not */
-	__u32 gated;   /* 1 = its daemon maintains `flows` and `sources`; older ones do not */
+	__u32 gated;   /* 1 = its daemon maintains `flows` and `sources` */
 	__u32 all_replies;    /* of an export: 1 = all are steered; 0 = only DATA */
-	__u32 leaves_program; /* 1 = its daemon never detaches; older ones do if they are the last
-			       */
+	__u32 leaves_program; /* always 1; only 0.1.6 reads it */
 	__u32 pad;
 };
 

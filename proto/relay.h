@@ -16,19 +16,10 @@ XBD_INLINE __u64 xbd_mark_stamp(__u64 stamp, enum xbd_sent how)
 	return ((stamp - XBD_SENT_BITS) & ~(__u64)XBD_SENT_BITS) | how;
 }
 
-/* Port and last four address bytes: by them older nodes pass the head's packet to TC. */
-XBD_INLINE __u64 xbd_relay_hint(const struct xbd_address *a, __u16 port)
+/* `commit` of a WRITE that the replica in slot `head` forwards to `targets`. */
+XBD_INLINE __u64 xbd_relay_make(__u8 head, __u8 targets)
 {
-	__u32 low;
-
-	__builtin_memcpy(&low, &a->b[12], sizeof(low));
-	return (__u64)low << 16 | port;
-}
-
-/* `commit` of a WRITE that the replica in slot `head`, which is at `at`, forwards to `targets`. */
-XBD_INLINE __u64 xbd_relay_make(__u8 head, const struct xbd_endpoint *at, __u8 targets)
-{
-	return xbd_relay_hint(&at->a, at->port) << 16 | (__u64)head << 8 | targets;
+	return (__u64)head << 8 | targets;
 }
 
 XBD_INLINE __u8 xbd_relay_head(const struct xbd_hdr *h)

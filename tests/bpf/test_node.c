@@ -45,16 +45,14 @@ static void golden_packets_meet_their_verdicts(void **state)
 static void a_relayed_write_is_steered_at_head_and_targets(void **state)
 {
 	struct vector v = *seed("a write of one block in one packet");
-	struct xbd_endpoint head = {.port = node_port(0)};
 	struct xbd_keyring kr;
 	struct xbd_hdr h;
 
 	reset();
 	vector_keyring(&kr);
-	xbd_mapped(&head.a, STORE_IP4);
 	memcpy(&h, v.bytes, sizeof(h));
-	for (unsigned other = 0; other < 2; other++, head.port = node_port(1)) {
-		h.commit = xbd_relay_make(0, &head, 0x6);
+	for (uint8_t head = 0; head < 2; head++) {
+		h.commit = xbd_relay_make(head, 7 & ~(1u << head));
 		h.tag = xbd_siphash56(&kr.key[h.key], (const __u64 *)&h);
 		memcpy(v.bytes, &h, sizeof(h));
 		wrap(&frame, WRAP_IP4, v.bytes, v.len);

@@ -187,7 +187,7 @@ static void sources_that_are_not_allowed_are_dropped(void **state)
 	expect(XBD_V_SOURCE);
 }
 
-static void an_older_daemon_is_not_gated_by_what_a_newer_one_left(void **state)
+static void an_ungated_daemon_ignores_the_sources_of_its_predecessor(void **state)
 {
 	expect_sources("192.0.2.1", XBD_V_SOURCE, XBD_V_SOURCE);
 	node_configure(XBD_SIDE_STORE, XBD_LEN_ANY);
@@ -219,7 +219,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(
 			a_request_after_a_similar_one_is_authenticated_validated_and_fenced),
 		cmocka_unit_test(sources_that_are_not_allowed_are_dropped),
-		cmocka_unit_test(an_older_daemon_is_not_gated_by_what_a_newer_one_left),
+		cmocka_unit_test(an_ungated_daemon_ignores_the_sources_of_its_predecessor),
 		cmocka_unit_test(the_answer_for_a_hung_daemon_goes_to_the_next_hop),
 	};
 

@@ -239,7 +239,7 @@ static void the_program_goes_on_without_the_store_that_attached_it(void **state)
 }
 
 /* Changes what the program says of itself. */
-static void relabel(uint32_t layout, uint64_t program, bool has_flows)
+static void relabel(uint32_t layout, uint64_t program)
 {
 	struct xbd_about about;
 	uint32_t member = find_dispatched(if_nametoindex("s0"));
@@ -248,7 +248,7 @@ static void relabel(uint32_t layout, uint64_t program, bool has_flows)
 
 	assert_true(fd >= 0);
 	assert_int_equal(bpf_map_lookup_elem(fd, &zero, &about), 0);
-	about = (struct xbd_about){layout, has_flows ? about.flows : 0, program};
+	about = (struct xbd_about){layout, about.flows, program};
 	assert_int_equal(bpf_map_update_elem(fd, &zero, &about, BPF_ANY), 0);
 	close(fd);
 }
@@ -260,28 +260,13 @@ static void another_version_is_put_in_place_under_load(void **state)
 
 	open_first(&p);
 	id = attached("s0");
-	relabel(XBD_MAPS_LAYOUT, 1, true);
+	relabel(XBD_MAPS_LAYOUT, 1);
 	assert_int_equal(open_second(&p, 0), 0);
 	assert_int_not_equal(attached("s0"), id);
 	await_queues(&p, 1, 1);
 	assert_int_equal(ask(&p, &p.store, XBD_PORT, 300), 0);
 	expect_steered(&p.store, 30);
 	close_both(&p);
-}
-
-static void a_program_without_the_optional_maps_is_replaced(void **state)
-{
-	struct pair p;
-	uint32_t id;
-
-	open_first(&p);
-	id = attached("s0");
-	relabel(XBD_MAPS_LAYOUT, 1, false); /* as an older daemon does that puts in its own */
-	for (unsigned i = 0; i < 100 && attached("s0") == id; i++)
-		assert_int_equal(ask(&p, &p.store, XBD_PORT, 100), 0);
-	assert_int_not_equal(attached("s0"), id);
-	expect_af_xdp(&p);
-	close_pair(&p);
 }
 
 static void a_version_with_other_maps_uses_udp_and_says_why(void **state)
@@ -291,7 +276,7 @@ static void a_version_with_other_maps_uses_udp_and_says_why(void **state)
 
 	open_first(&p);
 	id = attached("s0");
-	relabel(XBD_MAPS_LAYOUT + 1, 1, true);
+	relabel(XBD_MAPS_LAYOUT + 1, 1);
 	assert_int_equal(open_second(&p, 0), 0);
 	assert_int_equal(info_of(&second).level, NET_LEVEL_UDP);
 	assert_non_null(strstr(info_of(&second).why.text, "restart the other daemons"));
@@ -311,7 +296,6 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_killed_store_takes_nobody_along),
 		cmocka_unit_test(the_program_goes_on_without_the_store_that_attached_it),
 		cmocka_unit_test(another_version_is_put_in_place_under_load),
-		cmocka_unit_test(a_program_without_the_optional_maps_is_replaced),
 		cmocka_unit_test(a_version_with_other_maps_uses_udp_and_says_why),
 	};
 	int failed;

@@ -16,7 +16,6 @@ static enum finding_code generic_code(const char *mode)
 		{"fold-xdp", FINDING_NATIVE_XDP_UNAVAILABLE},
 		{"fold-tc", FINDING_TC_UNAVAILABLE},
 		{"fan-out", FINDING_TC_UNAVAILABLE},
-		{"relay-tc", FINDING_RELAY_TC_UNAVAILABLE},
 	};
 
 	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)

@@ -93,8 +93,6 @@
 	X(AF_XDP_UNAVAILABLE, NOTE, "export or node", "AF_XDP is not available",                   \
 	  "needs a kernel with AF_XDP (CONFIG_XDP_SOCKETS)")                                       \
 	X(TC_UNAVAILABLE, NOTE, "export", "ACK aggregation or fan-out by TC is not available",     \
-	  "needs all nodes behind one interface (export.listen)")                                  \
-	X(RELAY_TC_UNAVAILABLE, NOTE, "node", "the kernel does not forward relayed writes",        \
-	  "upgrade the node: only older releases need TC programs for this")
+	  "needs all nodes behind one interface (export.listen)")
 
 #endif

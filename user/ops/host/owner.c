@@ -118,8 +118,8 @@ static void set_program(struct nic_owner *o, struct owned_port *p, struct xdp_pr
 	store_entry_free(p->view);
 	p->view = NULL;
 	xdp_prog_close(old);
-	if (x && !store_entry_watch(&p->view, &x->maps, x->iface.index))
-		store_entry_keep_program(p->view);
+	if (x)
+		(void)store_entry_watch(&p->view, &x->maps, x->iface.index);
 }
 
 static struct owned_port read_port(struct nic_owner *o, const struct owned_port *p)
@@ -239,10 +239,8 @@ static bool tend_port(struct nic_owner *o, struct owned_port *p, unsigned index)
 		       (now.link.xdp_id != p->nic.link.xdp_id ||
 			(p->why.code == FINDING_XDP_PAUSED && !now.record.is_held));
 	}
-	if (p->view)
-		store_entry_keep_program(p->view);
 	tend_record(o, p, &link);
-	return xdp_prog_lost_maps(p->prog);
+	return false;
 }
 
 void nic_owner_turn(struct nic_owner *o)

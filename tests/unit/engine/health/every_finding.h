@@ -285,7 +285,6 @@ static const struct row {
 	LOCAL(NATIVE_XDP_UNAVAILABLE, "export", NOTE),
 	LOCAL(AF_XDP_UNAVAILABLE, "export", NOTE),
 	LOCAL(TC_UNAVAILABLE, "export", NOTE),
-	LOCAL(RELAY_TC_UNAVAILABLE, "node", NOTE),
 
 	/* table_network.h */
 	LOCAL(OFFLOAD_BROKEN, "export", NOTE),

@@ -31,7 +31,7 @@ static bool is_forwarded(struct rig *g, uint32_t from, uint64_t ver, uint8_t hea
 	struct xbd_send s = rig_write(ver, 3, 1);
 	unsigned before = g->forwarded;
 
-	s.commit = xbd_relay_make(head, &(struct xbd_endpoint){0}, 7 & ~(1u << head));
+	s.commit = xbd_relay_make(head, 7 & ~(1u << head));
 	rig_send(g, from, &s);
 	fake_end_all(g->st);
 	rig_flush(g);

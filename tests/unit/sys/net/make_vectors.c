@@ -49,16 +49,15 @@ static void good_operations(void)
 
 static void good_relay(void)
 {
-	const struct xbd_endpoint head = {.a.b = {[10] = 0xff, 0xff, 192, 0, 2, 1},
-					  .port = __builtin_bswap16(XBD_PORT)};
+	const struct xbd_address peer = {{[10] = 0xff, 0xff, 192, 0, 2, 1}};
 	struct xbd_send s = with_data(XBD_T_WRITE, 1);
 
-	s.commit = xbd_relay_make(1, &head, 0x5);
-	good(&s, 4096, 0, "a write that slot 1 at 192.0.2.1:7117 forwards to slots 0 and 2");
+	s.commit = xbd_relay_make(1, 0x5);
+	good(&s, 4096, 0, "a write that slot 1 forwards to slots 0 and 2");
 	s = message(XBD_T_PEER);
 	s.block = 2;
 	s.count = XBD_PORT;
-	memcpy(&s.commit, &head.a.b[8], sizeof(s.commit));
+	memcpy(&s.commit, &peer.b[8], sizeof(s.commit));
 	good(&s, 1024, 0, "slot 2 is at 192.0.2.1:7117");
 }
 

@@ -57,7 +57,7 @@ static void relay(uint8_t key)
 		place.to[i] = peer_endpoint(&owner.net->peers.peer[peer[i]].key);
 		assert_int_equal(net_remote_address(owner.net, peer[i]).port, 0);
 	}
-	s.commit = xbd_relay_make(0, &place.to[0], 0x6);
+	s.commit = xbd_relay_make(0, 0x6);
 	net_send(owner.net, peer, 3, &s);
 	for (unsigned i = 0; i < 3; i++) {
 		run_until(&l, &node[i], 4 * BLOCKS);

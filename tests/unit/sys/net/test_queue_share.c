@@ -122,15 +122,6 @@ static void sockets_follow_the_traffic_and_stay_if_it_is_even(void **state)
 	assert_int_equal(queue_choose(0xff00, open, packets), 0xff00);
 }
 
-static void a_placeholder_takes_no_queue(void **state)
-{
-	memset(stores, 0, sizeof(stores));
-	add(0, 7117, 0);
-	add(31, 0xffff, 1ull << 63);
-	stores[31].side = PLACEHOLDER_SIDE;
-	assert_int_equal(queue_share(stores, 0, 96), UINT64_MAX);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -140,7 +131,6 @@ int main(void)
 		cmocka_unit_test(a_store_gets_the_queues_it_was_told_to_take),
 		cmocka_unit_test(memory_does_not_grow_with_the_queues),
 		cmocka_unit_test(sockets_follow_the_traffic_and_stay_if_it_is_even),
-		cmocka_unit_test(a_placeholder_takes_no_queue),
 	};
 
 	return cmocka_run_group_tests_name("queue-share", tests, NULL, NULL);

@@ -98,8 +98,7 @@ static void send_runs(struct co_op *op, uint32_t blocks, struct xbd_send s)
 			continue;
 		s.skip = &skip;
 		s.via = sh->replica[head].node;
-		s.commit = xbd_relay_make(head, &sh->co->relay.address[s.via],
-					  plan->slots & (uint8_t)~bit8(head));
+		s.commit = xbd_relay_make(head, plan->slots & (uint8_t)~bit8(head));
 		co_send_to(sh, plan->slots, &s);
 	}
 }

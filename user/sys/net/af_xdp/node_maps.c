@@ -40,8 +40,6 @@ int node_maps_of_program(struct node_maps *m, uint32_t prog_id)
 	for (unsigned i = 0; i < MAP_END; i++) {
 		int fd = shared_find_map(prog_id, names[i]);
 
-		if (fd == -ENOENT && i >= MAP_FIRST_OPTIONAL)
-			continue;
 		if (fd < 0) {
 			node_maps_close(m);
 			return fd;
@@ -100,8 +98,6 @@ int node_maps_set_sources(const struct node_maps *m, uint32_t store, const struc
 	static const struct nets_range all6, all4 = {.addr = {[10] = 0xff, 0xff}, .bits = 96};
 	int fd = m->fd[MAP_SOURCES], err;
 
-	if (fd < 0)
-		return 0;
 	remove_sources(fd, store);
 	err = add_source(fd, store, &all6, !allow->n);
 	if (!err)

@@ -22,7 +22,6 @@
 	X(STATS, "stats")                                                                          \
 	X(FLOWS, "flows")                                                                          \
 	X(SOURCES, "sources")
-#define MAP_FIRST_OPTIONAL MAP_FLOWS /* the programs of older daemons lack these */
 
 enum node_map {
 #define X(name, text) MAP_##name,

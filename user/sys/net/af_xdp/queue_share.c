@@ -38,7 +38,7 @@ uint64_t queue_share(const struct xbd_store *stores, uint32_t me, uint32_t queue
 
 	XBD_ASSERT(me < XBD_STORES_MAX);
 	for (const struct xbd_store *s = stores; s < stores + XBD_STORES_MAX; s++) {
-		if (s == my || !s->at.port || s->side == PLACEHOLDER_SIDE)
+		if (s == my || !s->at.port)
 			continue;
 		taken |= s->wanted;
 		taken_before |= comes_first(s, my) ? s->wanted : 0;

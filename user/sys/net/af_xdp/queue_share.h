@@ -11,8 +11,6 @@
 
 #include "proto/maps.h"
 
-#define PLACEHOLDER_SIDE 0xffffu /* xbd_store.side of an entry that stands for no store */
-
 #define QUEUES_FULL    4u  /* a store's memory on a port is that of so many queues */
 #define QUEUES_SOCKETS 16u /* a larger share has sockets only on its busiest queues */
 

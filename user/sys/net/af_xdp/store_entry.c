@@ -113,8 +113,7 @@ static void remove_store(struct store_entry *e, uint32_t number)
 
 static bool is_others(const struct store_entry *e, uint32_t number)
 {
-	return number != e->number && e->stores[number].at.port &&
-	       e->stores[number].side != PLACEHOLDER_SIDE;
+	return number != e->number && e->stores[number].at.port;
 }
 
 static uint64_t presence_of(const struct store_entry *e, uint32_t number)
@@ -293,54 +292,6 @@ bool store_entry_sees_sockets(const struct store_entry *e)
 			return true;
 	}
 	return false;
-}
-
-static bool has_older_daemon(const struct store_entry *e)
-{
-	for (uint32_t i = 0; i < XBD_STORES_MAX; i++)
-		if (is_others(e, i) && !e->stores[i].leaves_program && is_alive(e, i))
-			return true;
-	return false;
-}
-
-/* The last queue is the least that older daemons let an entry take from their shares. */
-static void add_placeholder(struct store_entry *e)
-{
-	struct xbd_store placeholder = {.side = PLACEHOLDER_SIDE,
-					.queue = XBD_QUEUES_MAX,
-					.wanted = 1ull << (XBD_QUEUES_MAX - 1)};
-	uint32_t number = XBD_STORES_MAX;
-
-	memset(&placeholder.at, 0xff, sizeof(placeholder.at));
-	for (uint32_t i = 0; i < XBD_STORES_MAX; i++)
-		if (e->stores[i].side == PLACEHOLDER_SIDE)
-			remove_store(e, i);
-	while (number > 0 && e->stores[number - 1].at.port)
-		number--;
-	if (!number)
-		return;
-	e->number = number - 1;
-	e->presence = clofork_set(shared_be_present(presence_of(e, e->number)));
-	e->stores[e->number] = placeholder;
-}
-
-void store_entry_keep_program(struct store_entry *e)
-{
-	bool has_placeholder = e->number < XBD_STORES_MAX;
-	int lock;
-
-	if (has_placeholder == has_older_daemon(e))
-		return;
-	lock = shared_lock(SHARED_LOCK_LONG_MS);
-	if (has_placeholder) {
-		remove_store(e, e->number);
-		clofork_close(e->presence);
-		e->presence = -1;
-		e->number = XBD_STORES_MAX;
-	} else {
-		add_placeholder(e);
-	}
-	shared_unlock(lock);
 }
 
 void store_entry_withdraw(struct store_entry *e)

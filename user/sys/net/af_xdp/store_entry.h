@@ -42,11 +42,6 @@ struct store_entry_config {
 int store_entry_open(struct store_entry **out, const struct store_entry_config *cfg);
 /* A view of the maps without an entry, for the owner of the port. */
 int store_entry_watch(struct store_entry **out, const struct node_maps *maps, unsigned ifindex);
-/*
- * For such a view, regularly. An older daemon detaches the program when it ends as the last one, so
- * a placeholder entry stands beside it. Takes the lock.
- */
-void store_entry_keep_program(struct store_entry *e);
 /* The entry stands for another endpoint from now on. 0 or negative errno. */
 int store_entry_move(struct store_entry *e, const struct xbd_endpoint *at);
 /* Has any daemon a socket on the port? */

@@ -370,8 +370,7 @@ bool xdp_port_tend(struct xdp_ports *s, struct xdp_port *port, bool is_look)
 {
 	bool has_news = xdp_port_check(s, port, is_look);
 
-	if (port->prog->state->released_ns == XBD_PORT_DETACHED ||
-	    (is_look && xdp_prog_lost_maps(port->prog))) {
+	if (port->prog->state->released_ns == XBD_PORT_DETACHED) {
 		close_program(s, port);
 		port->asked_ns = 0;
 		port->failed = (struct reason){0}; /* attaching it again may end that */

@@ -253,7 +253,7 @@ static int replace_member(struct xdp_prog *x, uint32_t old)
 	return join_dispatcher(x) ?: detach_member(x->iface.index, old);
 }
 
-/* These drivers reset the port even then, so an older program that has all maps stays. */
+/* These drivers reset the port even then, so another version's program stays. */
 static bool should_replace(const struct xdp_prog *x, const struct xbd_about *theirs)
 {
 	char driver[32];
@@ -261,7 +261,7 @@ static bool should_replace(const struct xdp_prog *x, const struct xbd_about *the
 	if (theirs->program == about_ours().program)
 		return false;
 	steering_driver(x->iface.name, driver, sizeof(driver));
-	return !theirs->flows || (strcmp(driver, "bnxt_en") != 0 && strcmp(driver, "igc") != 0);
+	return strcmp(driver, "bnxt_en") != 0 && strcmp(driver, "igc") != 0;
 }
 
 static int explain_other_version(const struct xdp_prog *x, struct reason *why)
@@ -273,27 +273,13 @@ static int explain_other_version(const struct xdp_prog *x, struct reason *why)
 	return -EBUSY;
 }
 
-static int open_state(struct xdp_prog *x, uint32_t id)
-{
-	int prog, err;
-
-	x->state_fd = shared_find_map(id, XBD_PORT_MAP);
-	if (x->state_fd >= 0)
-		return 0;
-	prog = bpf_prog_get_fd_by_id(id);
-	if (prog < 0)
-		return prog;
-	err = bind_state(x, prog);
-	close(prog);
-	return err;
-}
-
 static int share_program(struct xdp_prog *x, uint32_t id, bool is_member,
 			 const struct xbd_endpoint *at, struct reason *why)
 {
 	struct xbd_about theirs = {0};
 
-	if (!node_maps_of_program(&x->maps, id))
+	x->state_fd = shared_find_map(id, XBD_PORT_MAP);
+	if (x->state_fd >= 0 && !node_maps_of_program(&x->maps, id))
 		theirs = read_about(x);
 	if (theirs.layout != XBD_MAPS_LAYOUT) {
 		node_maps_close(&x->maps);
@@ -303,7 +289,7 @@ static int share_program(struct xdp_prog *x, uint32_t id, bool is_member,
 	}
 	if (!is_member)
 		x->link = clofork_set(shared_find_link(id, x->iface.index));
-	if ((!is_member && x->link < 0) || open_state(x, id))
+	if (!is_member && x->link < 0)
 		return explain_other_version(x, why);
 	if (is_temporary(x)) {
 		EXPLAIN(why, XDP_PENDING, "xbd host is testing %s", x->iface.name);
@@ -375,7 +361,6 @@ int xdp_prog_finish(struct xdp_prog *x)
 	if (p == MAP_FAILED)
 		return -errno;
 	x->state = p;
-	x->flows = read_about(x).flows;
 	if (x->link < 0)
 		(void)xdp_prog_attached(x);
 	return 0;
@@ -474,11 +459,6 @@ bool xdp_prog_attached(struct xdp_prog *x)
 	find_member_ahead(x->iface.index, x->state->ahead, sizeof(x->state->ahead));
 	x->dispatcher = there;
 	return true;
-}
-
-bool xdp_prog_lost_maps(const struct xdp_prog *x)
-{
-	return read_about(x).flows != x->flows;
 }
 
 int xdp_prog_pin(struct xdp_prog *x, const char *dir)

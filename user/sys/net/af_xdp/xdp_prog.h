@@ -31,7 +31,6 @@ struct xdp_prog {
 	bool is_native, is_from_owner;
 	bool is_refused;	 /* native XDP, by the driver */
 	uint32_t dispatcher;	 /* id of the one that it was last seen in */
-	uint32_t flows;		 /* xbd_about.flows when we joined */
 	char pins[PIN_PATH_MAX]; /* directory of the pinned maps, "" = none */
 };
 
@@ -64,8 +63,6 @@ void xdp_prog_close(struct xdp_prog *x);
 
 /* False once somebody has detached it. */
 bool xdp_prog_attached(struct xdp_prog *x);
-/* An older daemon has put in its program, which lacks the optional maps: join again. */
-bool xdp_prog_lost_maps(const struct xdp_prog *x);
 
 /* Pin the maps that tools look at under `dir` (on a bpffs, made if missing). Optional. */
 int xdp_prog_pin(struct xdp_prog *x, const char *dir);

@@ -38,61 +38,6 @@ int explain_occupied(const struct iface *iface, uint32_t id, struct reason *why)
 	return -EBUSY;
 }
 
-/*
- * Where a program takes packets to. Versions with XBD_MAPS_LAYOUT 3 and less served one daemon: its
- * port is in the map `config`, its addresses are in `local`.
- */
-struct served {
-	int map;       /* by endpoint, or by address if `port` is set; -1 = not known */
-	uint16_t port; /* network byte order */
-};
-
-static uint16_t read_port(int config)
-{
-	struct {
-		struct xbd_xdp_config cfg;
-		uint8_t more[64];
-	} value = {0};
-	uint32_t zero = 0;
-
-	return bpf_map_lookup_elem(config, &zero, &value) ? 0 : value.cfg.port;
-}
-
-static struct served served_by(uint32_t id)
-{
-	struct served s = {.map = shared_find_map(id, "endpoints")};
-	int config;
-
-	if (s.map >= 0)
-		return s;
-	config = shared_find_map(id, "config");
-	if (config < 0)
-		return s;
-	s.port = read_port(config);
-	if (s.port)
-		s.map = shared_find_map(id, "local");
-	close(config);
-	return s;
-}
-
-/* Step from *at to the next one; first: to the first one. */
-static bool find_next_served(const struct served *s, struct xbd_endpoint *at, bool first)
-{
-	struct xbd_endpoint before = *at;
-
-	if (s->map < 0 || bpf_map_get_next_key(s->map, first ? NULL : &before, at))
-		return false;
-	if (s->port)
-		at->port = s->port;
-	return true;
-}
-
-static void close_served(const struct served *s)
-{
-	if (s->map >= 0)
-		close(s->map);
-}
-
 bool endpoints_overlap(const struct xbd_endpoint *a, const struct xbd_endpoint *b)
 {
 	static const struct xbd_address any;
@@ -130,20 +75,18 @@ bool endpoint_is_bound(const struct xbd_endpoint *at, unsigned ifindex)
 
 bool prog_is_orphan(uint32_t id, unsigned ifindex, const struct xbd_endpoint *mine)
 {
-	struct served s = served_by(id);
-	struct xbd_endpoint at = {0};
-	bool known = false, bound = false, was_mine = false;
+	int map = shared_find_map(id, "endpoints");
+	struct xbd_endpoint at, before;
+	bool known = false, bound = false;
 
-	for (bool first = true; find_next_served(&s, &at, first); first = false) {
-		bool is_mine = endpoints_overlap(&at, mine);
-
-		was_mine |= is_mine;
-		bound = bound || (!is_mine && endpoint_is_bound(&at, ifindex));
+	if (map < 0)
+		return false;
+	for (; !bpf_map_get_next_key(map, known ? &before : NULL, &at); before = at) {
+		bound = bound || (!endpoints_overlap(&at, mine) && endpoint_is_bound(&at, ifindex));
 		known = true;
 	}
-	close_served(&s);
-	/* if it served one daemon only, that is known to be dead */
-	return known && (!bound || (s.port && was_mine));
+	close(map);
+	return known && !bound;
 }
 
 int detach_filters(unsigned ifindex, enum tcx_side side, const struct xbd_endpoint *mine,

@@ -9,8 +9,7 @@
 
 #include "history.h"
 
-#define XBD_KNOWS_BOOKS	   1u /* `commit` of PROMISE: required for a shard with XBD_MARK_BOOK */
-#define XBD_PROMISED_BOOKS 2u /* `ver2` of PROMISED: the store enforces that */
+#define XBD_KNOWS_BOOKS 1u /* `commit` of PROMISE: required for a shard with XBD_MARK_BOOK */
 
 /* BOOK asks for part `count` of book block `block`. */
 #define XBD_BOOK_PART  1024u /* bytes */

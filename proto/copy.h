@@ -34,10 +34,6 @@ struct xbd_copy {
  * at this limit, so that a disk with a longer queue slows the resync like a full link. */
 #define XBD_HELD_MAX_US 50000u
 
-#define XBD_PROMISED_RANGES	  8u /* `ver2` of PROMISED: takes a REPAIR of a range */
-#define XBD_PROMISED_PLACEHOLDERS 4u /* `ver2` of PROMISED: takes a REPAIR with XBD_F_BAD */
-#define XBD_PROMISED_COPIES	  1u /* `ver2` of PROMISED: can be the source or target of a COPY */
-
 _Static_assert(sizeof(struct xbd_copy) == 24 + 16 * XBD_OP_BLOCKS, "copy");
 
 #endif

@@ -145,10 +145,16 @@ enum xbd_type : __u8 {
 #define XBD_WANT_READER	  64u /* none does: the clients were only connected beside such a one */
 
 /* `commit` of a WRITE with ZERO: the store writes blocks of zeroes, as if they had been sent. */
-/* It is no flag: a store may share the XDP program of an older one, which drops unknown flags. */
-#define XBD_WRITE_ALLOCATES    0x80u
-#define XBD_PROMISED_AGE_SHIFT 32      /* `ver2`: 1 + the ms since the last WRITE; 0 = not known */
-#define XBD_PROMISED_ALLOCATES 0x1000u /* `ver2` of PROMISED: the store supports that */
+#define XBD_WRITE_ALLOCATES 0x80u
+
+/* `ver2` of PROMISED. An owner uses no store that lacks one of the features. */
+#define XBD_PROMISED_FEATURES  0x100fu
+#define XBD_PROMISED_AGE_SHIFT 32 /* 1 + the ms since the last WRITE; 0 = not known */
+
+/* The sender's release, in `commit` of PROMISE and `ver2` of PROMISED. 0 = 0.1.6 or earlier. */
+#define XBD_LEVEL	   1u /* 0.1.7 */
+#define XBD_LEVEL_SHIFT	   16
+#define XBD_LEVEL_OF(word) ((__u8)((word) >> XBD_LEVEL_SHIFT))
 
 /* Flags. */
 #define XBD_F_VOTER   0x01 /* ACK: the sender is synced in this epoch (A == E) */
@@ -320,9 +326,8 @@ struct xbd_list_entry {
 
 /*
  * REGIONS with this in `commit` is about data: regions that only read as zeroes may be left out,
- * and XBD_REGION_FULL in a number says that all blocks of the region hold data. A store that does
- * not know it answers as ever, which names more regions and is as true. A store that is not synced
- * refuses: what it lacks would look like a hole.
+ * and XBD_REGION_FULL in a number says that all blocks of the region hold data. A store that is not
+ * synced refuses: what it lacks would look like a hole.
  */
 #define XBD_REGIONS_DATA    1u
 #define XBD_REGIONS_WRITTEN 2u /* instead: regions that are only damaged may be omitted */
@@ -380,14 +385,19 @@ struct xbd_info {
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
 #define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */
 #define XBD_INFO_UNBIND 2u /* a store of this cluster shall belong to none */
-/* The low 32 bits of `ver2` of INFO_R are the random part of the store's start (XBD_BOOT); older
- * versions send 0. */
+/* The low 32 bits of `ver2` of INFO_R are the random part of the store's start (XBD_BOOT). */
 /* Of the shard that the question names; `ver2` of the header is then the epoch in which it was
  * synced last (as a version), `commit` its commit point. */
 #define XBD_INFO_SHARD	16u  /* the sender says how the shard is */
 #define XBD_INFO_HELD	32u  /* ... and holds it */
 #define XBD_INFO_OWNED	64u  /* the lease of an owner is running, or one waits for a promise */
 #define XBD_INFO_CLOSED 128u /* the last owner has given it up, or there was none */
+
+/* Such a node omits flags whose absence has a meaning now. One without a store sets few flags. */
+static inline int xbd_info_is_too_old(const struct xbd_info *info)
+{
+	return !(info->flags & (XBD_INFO_REVISES | XBD_INFO_FAILED | XBD_INFO_OPENING));
+}
 
 /* Replaces `name` and all later fields of struct xbd_info. Sums are since the daemon's start. */
 #define XBD_LOAD_AT 72u
@@ -412,8 +422,8 @@ struct xbd_load {
 #define XBD_DISK_BITS	 0xff0u /* ... the state of the disk, also in `ver2` of PROMISED: wire.md */
 #define XBD_REST_MAX_MS	 30000u /* an owner that is not heard for longer does not rest */
 
-/* `commit` of PROMISED: how many ms the store's leases last, 0 = not stated. */
-#define XBD_LEASE_MIN_MS 50u  /* no store grants less: assumed if nothing is stated */
+/* `commit` of PROMISED: how many ms the store's leases last. */
+#define XBD_LEASE_MIN_MS 50u  /* no store grants less */
 #define XBD_LEASE_MAX_MS 600u /* no owner counts more; a store waits that long at its start */
 
 #define XBD_HEARD_MS	  3000u	 /* a key is in use if a packet had it within that time ... */

@@ -115,6 +115,7 @@ local f = {
 	tag = ProtoField.uint64("xbd.tag", "Tag", base.HEX),
 	head = ProtoField.uint8("xbd.head", "Relay head"),
 	targets = ProtoField.uint8("xbd.targets", "Relay target slots", base.HEX),
+	level = ProtoField.uint8("xbd.level", "Release level"),
 	peer = ProtoField.ipv6("xbd.peer", "Peer address"),
 	ack = ProtoField.string("xbd.ack", "Also acknowledged"),
 	lease = ProtoField.string("xbd.lease", "Lease"),
@@ -210,6 +211,10 @@ local function packet(buf, tree)
 		text = string.format("%s via slot %u", text, buf(41, 1):uint())
 	elseif name == "PEER" then
 		t:add(f.peer, buf(32, 16))
+	elseif name == "PROMISE" then
+		t:add(f.level, buf(42, 1))
+	elseif name == "PROMISED" then
+		t:add(f.level, buf(34, 1))
 	end
 	t:add(f.status, buf(55, 1))
 	t:add(f.stamp, buf(48, 7), buf(48, 8):le_uint64():band(UInt64.new(0xffffffff, 0xffffff)))

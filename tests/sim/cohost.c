@@ -182,7 +182,6 @@ static void fill_settings(const struct options *o, struct co_config *cfg)
 	cfg->version_regions = o->co_regions;
 	cfg->lease_ms = o->lease_ms;
 	cfg->lease_every_ms = o->renew_ms ? o->renew_ms : o->lease_ms / 6;
-	cfg->lease_min_ms = LEASE_LEAST_MS;
 	cfg->rest_after_ms = o->idle_ms;
 	cfg->rest_every_ms = 2 * o->lease_ms;
 	cfg->rto_min_us = o->rto_us;
@@ -216,9 +215,7 @@ struct host *cohost_start(struct sim *s)
 {
 	struct host *h = free_address(s);
 	struct co_standby_config standby = {.rank = s->instances % 3, .may_ask = s->instances % 2};
-	/* nodes of an earlier version tell a standby nothing */
-	bool stands_by = s->opt.standby && prng_percent(&s->version, s->opt.standby) &&
-			 !(s->liveness && s->opt.old);
+	bool stands_by = s->opt.standby && prng_percent(&s->standbys, s->opt.standby);
 
 	/* some are kept for the last phase */
 	if (!h || s->instances >= (s->liveness ? INSTANCES_MAX : INSTANCES_MAX / 2))
@@ -242,7 +239,6 @@ static uint64_t make_coordinator(struct host *h)
 	h->inst = s->instances++;
 	memset(cfg.owner.b, 0xc0, sizeof(cfg.owner.b));
 	memcpy(cfg.owner.b, &h->inst, sizeof(h->inst));
-	version_choose(h);
 	fabric_start(h);
 	h->served_at = 0;
 	h->missing = s->missing;

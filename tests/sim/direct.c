@@ -60,7 +60,7 @@ void directs_draw(struct options *o, uint64_t seed, enum scenario sc)
 	o->local = 1u << prng_below(&p, o->n) | 1u << prng_below(&p, o->n);
 	o->reads = prng_range(&p, 50, 80);
 	o->ops *= 2;
-	o->encrypt = !o->old && !o->history && prng_percent(&p, 20);
+	o->encrypt = !o->history && prng_percent(&p, 20);
 }
 
 void directs_init(struct sim *s)
@@ -91,7 +91,7 @@ static void *map_tables(void *store, uint64_t bytes)
 
 void directs_share(struct store *st)
 {
-	if (st->sim->opt.local >> st->host->id & 1 && !st->host->earlier)
+	if (st->sim->opt.local >> st->host->id & 1)
 		real_store_share_tables(st->real, map_tables, st);
 }
 

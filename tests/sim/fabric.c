@@ -163,7 +163,7 @@ void fabric_start(struct host *h)
 	struct host_paths *p = &h->paths;
 
 	p->due_at = UINT64_MAX;
-	p->is_used = s->opt.networks && !h->earlier && !s->play;
+	p->is_used = s->opt.networks && !s->play;
 	if (!p->is_used)
 		return;
 	memset(p->port, 0, sizeof(p->port));

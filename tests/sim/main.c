@@ -258,14 +258,14 @@ static int run_seeds(const struct cli *c)
 static void take_sets(struct cli *c, char *rest)
 {
 	static const char *const later[] = {
-		"networks=0", "co_regions=64", "ranges=0",   "allocate=0",  "destroy_ms=0",
-		"brim_ms=0",  "thirds=0",      "fold=0",     "fold_lost=0", "replay=0",
-		"stray=0",    "narrow_ms=0",   "wide=0",     "idle_ms=0",   "vary=0",
-		"stall=0",    "relay=0",       "apart_ms=0", "link_mbit=0", "few_buffers=0",
-		"max_iops=0", "history=0"};
+		"networks=0",  "co_regions=64", "allocate=0",  "destroy_ms=0",	"brim_ms=0",
+		"thirds=0",    "fold=0",	"fold_lost=0", "replay=0",	"stray=0",
+		"narrow_ms=0", "wide=0",	"idle_ms=0",   "vary=0",	"stall=0",
+		"relay=0",     "apart_ms=0",	"link_mbit=0", "few_buffers=0", "max_iops=0",
+		"history=0"};
 	struct options probe = {0};
 
-	c->nset = c->sc == SC_history ? 6 : sizeof(later) / sizeof(later[0]);
+	c->nset = c->sc == SC_history ? 5 : sizeof(later) / sizeof(later[0]);
 	if (c->sc == SC_erratic || c->sc == SC_lane)
 		c->nset = 0;
 	memcpy(c->set, later, sizeof(later));

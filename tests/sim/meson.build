@@ -19,7 +19,7 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     'play_main.c', 'play_multipath.c', 'play_net.c', 'play_script.c', 'play_snapshots.c', 'play_standby.c',
     'play_watch.c', 'rdamage.c', 'readers.c',
     'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'scrub.c',
-    'shim.c', 'slower.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
+    'shim.c', 'slower.c', 'snapshots.c', 'startup.c', 'viewers.c',
     '../../user/volume/handover.c') + block_writer_src + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, direct_src, block_request_src,
@@ -98,7 +98,7 @@ foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'],
     args = []
     foreach o : link + ['steady=1', 'few_buffers=0', 'max_iops=0', 'lease_ms=600', 'lag_ms=1000', 'rto_us=2000', 'blocks=256', 'depth=32',
             'max_blocks=32', 'hot=0', 'think_us=0', 'window=33554432', 'node_kib=16384', 'co_ops=64', 'node_ops=256',
-            'delay_us=0', 'straggle=0', 'standby=0', 'old=0', 'ops=200', 'safety_ms=20000']
+            'delay_us=0', 'straggle=0', 'standby=0', 'ops=200', 'safety_ms=20000']
         args += ['--set', o]
     endforeach
     test('simulator, full links, ' + name, by_length,
@@ -130,7 +130,7 @@ test('simulator, packets sent again by a stranger', by_length,
 # Partial writes are merged and encrypted again when they start over, in a new epoch or after a handover.
 test('simulator, encrypted volume', by_length,
     args: [sim, '--seed-start', '300001', '--seeds', sanitized ? '200' : '200|2000', '--jobs', '2', '--set', 'encrypt=1',
-        '--set', 'old=0', '--set', 'cells=4', '--set', 'partial=50', '--set', 'standby=50'],
+        '--set', 'cells=4', '--set', 'partial=50', '--set', 'standby=50'],
     suite: 'sim', timeout: 600)
 foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
     test('simulator, versions forgotten all the time' + name, by_length,
@@ -179,7 +179,7 @@ test('simulator, history in the real store with mapped extents', by_length,
         '--seeds', sanitized ? '100' : '60|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 # The ranges of seeds that must find a rule were chosen with these options.
-pinned = ['--set', 'co_regions=64', '--set', 'ranges=0', '--set', 'networks=0', '--set', 'allocate=0',
+pinned = ['--set', 'co_regions=64', '--set', 'networks=0', '--set', 'allocate=0',
     '--set', 'gather_ms=30']
 # K15 matters only if a CUT arrives after its snapshot was deleted. Replayed packets do that in one seed of seven.
 args = ['--scenario', 'calm', '--seeds', '200', '--must-find', 'K15_ORDER'] + pinned

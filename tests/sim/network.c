@@ -22,7 +22,6 @@ struct packet {
 	uint16_t refs;
 	uint8_t from;
 	bool big, damaged;
-	bool from_earlier; /* its sender runs an earlier version */
 	uint8_t mem[] __attribute__((aligned(64)));
 };
 
@@ -123,7 +122,6 @@ static struct packet *damage(struct sim *s, const struct packet *p)
 	memcpy(q->mem, p->mem, p->len);
 	q->from = p->from;
 	q->lane = p->lane;
-	q->from_earlier = p->from_earlier;
 	if (prng_percent(&s->net, 10)) {
 		q->len = prng_below(&s->net, p->len);
 	} else {
@@ -194,7 +192,6 @@ static void launch_spoiled(struct sim *s, const struct packet *p, uint8_t to)
 	q->mem[q->len - 1] ^= 1;
 	q->from = p->from;
 	q->lane = p->lane;
-	q->from_earlier = p->from_earlier;
 	q->damaged = true;
 	launch(s, q, to);
 	packet_put(s, q);
@@ -224,7 +221,6 @@ static struct recorded led_astray(struct sim *s, struct recorded r)
 	memcpy(q->mem, r.p->mem, r.p->len);
 	q->from = r.p->from;
 	q->lane = r.p->lane;
-	q->from_earlier = r.p->from_earlier;
 	*host = is_node(*host) ? (uint8_t)prng_below(&s->net, s->opt.n)
 			       : (uint8_t)(HOST_CO0 + prng_below(&s->net, COS_MAX));
 	r.p = q;
@@ -306,7 +302,6 @@ static struct packet *make_packet(struct sim *s, uint8_t from, struct codec_iter
 		memcpy(p->mem + sizeof(h), body, len);
 	p->from = from;
 	p->lane = s->fabric.lane;
-	p->from_earlier = s->host[from].earlier;
 	return p;
 }
 
@@ -355,7 +350,6 @@ void network_forward(struct sim *s, uint8_t from, uint8_t to, const struct xbd_m
 		memcpy(p->mem, &one.h, sizeof(one.h));
 		codec_copy_body(p->mem + sizeof(one.h), &one);
 		p->from = from;
-		p->from_earlier = false;
 		/* a damaged tag inside a block is found only if that fragment arrives by itself */
 		p->damaged = i && xbd_check_tag(&one.h, ring.key, ring.live) != XBD_V_ACCEPTED;
 		carry(s, p, to);
@@ -445,7 +439,7 @@ static void deliver(struct sim *s, struct host *h, const struct packet *p, struc
 	if (v != XBD_V_ACCEPTED && !p->damaged && !(v == XBD_V_DIRECTION && is_node(p->from)))
 		sim_fail(s, "packet %s from %u to %u refused with verdict %d", type_name(p->mem[2]),
 			 p->from, h->id, v);
-	if (v != XBD_V_ACCEPTED || !version_understands(h, p->from_earlier, &m.h))
+	if (v != XBD_V_ACCEPTED)
 		return;
 	if (s->trace)
 		trace_message(s, "recv", p->from, 1ull << h->id, &m.h);

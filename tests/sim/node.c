@@ -100,7 +100,6 @@ void node_boot(struct host *h)
 		return;
 	h->alive = true;
 	h->gen++;
-	version_choose(h);
 	host_configure(h);
 	h->watch = (struct disk_watch){0};
 	memset(h->fence, 0, sizeof(h->fence));

@@ -282,8 +282,7 @@ static void draw_more(struct options *o, uint64_t seed)
 {
 	struct prng p = prng_make(seed, 12);
 
-	o->ranges = o->allocate = 1;
-	o->old = prng_percent(&p, 30) ? prng_range(&p, 10, 90) : 0;
+	o->allocate = 1;
 	o->openings = o->shards > 1 && prng_percent(&p, 50);
 }
 

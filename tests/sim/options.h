@@ -18,7 +18,7 @@
 	X(insync, "in-sync mode")                                                                  \
 	X(real_store, "real store on a fake disk")                                                 \
 	X(cache, "the fake disk has a volatile cache")                                             \
-	X(encrypt, "the volume is encrypted; never drawn, and needs old=0")                        \
+	X(encrypt, "the volume is encrypted; never drawn")                                         \
 	X(history, "snapshots are taken, read and deleted")                                        \
 	X(book, "... the volume has a book from the start")                                        \
 	X(commands, "... client operations that a command follows, of 100")                        \
@@ -90,8 +90,6 @@
 	X(rot_ms, "blocks rot")                                                                    \
 	X(scrub_ms, "a scrub requests a comparison, and at last blocks revert; never drawn")       \
 	X(destroy_ms, "all copies of a version rot, or all but one")                               \
-	X(old, "hosts that start with an earlier version, of 100")                                 \
-	X(ranges, "stores take a REPAIR of several zeroed blocks")                                 \
 	X(allocate, "every other ZERO keeps its space, also without NBD")                          \
 	X(move_ms, "a replica moves: one of the n stores is none of them")                         \
 	X(lose_ms, "disk lost, replaced by a blank one")                                           \

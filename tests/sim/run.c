@@ -101,7 +101,6 @@ static void init_history(struct sim *s)
 {
 	if (!s->opt.history)
 		return;
-	s->opt.old = 0; /* those hosts know no books */
 	s->history = arena_zero(&s->arena, sizeof(*s->history));
 	s->history->prng = prng_make(s->seed, 70);
 	cuts_init(s);
@@ -145,7 +144,7 @@ static void set_up(struct sim *s)
 	directs_init(s);
 	mtu_init(s);
 	fabric_init(s);
-	version_init(s);
+	s->standbys = prng_make(s->seed, 11);
 	audit_init(s);
 	invariants_init(s);
 	init_checker(s);
@@ -356,12 +355,7 @@ void sim_liveness(struct sim *s)
 	s->missing = 0;
 	cohost_count(s, &h);
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
-		if (s->host[i].alive &&
-		    (&s->host[i] != h || prng_percent(&s->fault, 50) ||
-		     /* an old version never learns that its promises predate a move */
-		     (h->earlier && !h->served_at) ||
-		     (s->opt.old && (co_standby_state(h->co) != CO_STANDBY_OFF ||
-				     h->front->handover.role == HANDOVER_LEAVING))))
+		if (s->host[i].alive && (&s->host[i] != h || prng_percent(&s->fault, 50)))
 			cohost_kill(&s->host[i], "end of the first phase");
 	if (cohost_count(s, &h) == 0)
 		h = cohost_start(s);

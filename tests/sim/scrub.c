@@ -64,7 +64,7 @@ const char *scrubs_continue(struct host *owner)
 	struct host *member[NODES_MAX], *odd, *scrubber;
 	unsigned n = 0, percent;
 
-	if (!s->opt.scrub_ms || s->opt.real_store || s->opt.clone || owner->earlier)
+	if (!s->opt.scrub_ms || s->opt.real_store || s->opt.clone)
 		return NULL;
 	for (unsigned i = 0; i < s->opt.n; i++) {
 		if (s->host[i].disk->has_reverted)
@@ -76,8 +76,6 @@ const char *scrubs_continue(struct host *owner)
 		return n < 2 ? NULL : "a comparison does not end";
 	odd = member[prng_below(&s->fault, n)];
 	scrubber = member[prng_below(&s->fault, n)];
-	if (scrubber->earlier)
-		return NULL;
 	percent = prng_percent(&s->fault, 50) ? 100 : 10;
 	for (uint32_t b = 0; b < s->opt.blocks; b++) {
 		unsigned k = b >= s->chk.boundary;

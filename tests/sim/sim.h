@@ -107,7 +107,6 @@ struct host {
 	bool turn_set;
 	bool dies;	    /* halfway through this step: see host_dies */
 	uint64_t jumped_at; /* its clock did */
-	bool earlier;	    /* it runs an earlier version: version.c */
 
 	/* storage node */
 	struct replica *rep;
@@ -180,7 +179,7 @@ struct sim {
 	struct options opt;
 	uint64_t seed, now;
 	enum scenario scenario;
-	struct prng net, fault, work, host_answer, path, version, hosts, fronts;
+	struct prng net, fault, work, host_answer, path, standbys, hosts, fronts;
 	struct calendar cal;
 	uint32_t due; /* hosts whose turn comes before anything else */
 	struct arena arena;
@@ -344,13 +343,6 @@ uint32_t cohost_count(struct sim *s, struct host **any);
 void host_answer_init(struct sim *s);
 void host_answer_request(struct host *h, uint8_t node);
 void host_answer_arrive(struct sim *s, const struct event *ev);
-
-/* version.c: hosts of an earlier version. */
-void version_init(struct sim *s);
-/* A host starts: which version does it run? */
-void version_choose(struct host *h);
-/* The message as h sees it. False = its type is unknown there. */
-bool version_understands(const struct host *h, bool sender_is_earlier, struct xbd_hdr *m);
 
 void network_switch(struct sim *s, const struct event *ev);
 

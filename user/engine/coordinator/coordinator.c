@@ -296,12 +296,10 @@ void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);
 	co->now = now_ns;
+	if (m->h.type == XBD_T_INFO_R && co_watch_ignores(co, m))
+		return;
 	if (co_link_note_reply(co, node, m) && m->h.type == XBD_T_INFO_R)
 		resume_requests(co, node);
-	if (m->h.type == XBD_T_LEASED || m->h.type == XBD_T_LEASES_R) {
-		co_batch_note_answer(co, node, &m->h);
-		co_relay_peers_note_lease(co, node, &m->h);
-	}
 	if (m->h.type == XBD_T_LEASES_R)
 		receive_leases(co, node, m);
 	else if (m->more)

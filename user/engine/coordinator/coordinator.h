@@ -171,7 +171,6 @@ struct co_config {
 	uint32_t version_regions;	      /* whose versions are remembered; 0 = 16384 */
 	uint32_t lease_ms;		      /* 0 = 600 */
 	uint32_t lease_every_ms;	      /* 0 = 100 */
-	uint32_t lease_min_ms;		      /* that any store grants; 0 = XBD_LEASE_MIN_MS */
 	uint32_t lease_max_ms;	/* that all wait for after a start; 0 = XBD_LEASE_MAX_MS */
 	uint32_t rest_after_ms; /* no requests for that long: does without leases; 0 = 3000 */
 	uint32_t rest_every_ms; /* ... and asks whether the stores are there; 0 = 10000 */
@@ -266,7 +265,7 @@ enum co_replica_condition {
 	X(BUSY, "busy", "the daemon is running, but its replies are lost or late")                 \
 	X(DATA, "data", "it responds, but packets of the size of data packets are lost")           \
 	X(ALIEN, "alien", "its store holds another volume with the same shard number")             \
-	X(OLD, "old", "its version supports neither encryption nor snapshots: upgrade it")
+	X(OLD, "old", "it runs a version before 0.1.6: upgrade it")
 
 enum co_silence {
 #define X(name, word, text) CO_SILENCE_##name,

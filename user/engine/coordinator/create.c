@@ -288,8 +288,6 @@ static void set_defaults(struct co *co)
 		cfg->gather_ms = AWAIT_NS / NS_MS;
 	if (!cfg->openings)
 		cfg->openings = OPENINGS;
-	if (!cfg->lease_min_ms)
-		cfg->lease_min_ms = XBD_LEASE_MIN_MS;
 	if (!cfg->lease_max_ms)
 		cfg->lease_max_ms = XBD_LEASE_MAX_MS;
 	co->turns.most = cfg->openings;

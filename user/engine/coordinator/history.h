@@ -10,7 +10,7 @@
 
 /*
  * Marks all shards as having a book, without stopping I/O. -EINPROGRESS: call again after the next
- * co_tick. -EPROTONOSUPPORT: a member runs a version without snapshots. -XBD_EFENCED.
+ * co_tick. -XBD_EFENCED.
  */
 int co_add_book(struct co *co, uint64_t now_ns);
 /* 1 = the volume has a book, 0 = it has none, -EAGAIN = the shards are not all owned yet. */

@@ -200,7 +200,7 @@ static inline void read_measure_direct(struct read_paths *all, struct read_path 
 	rtt_note_read(l, now, now - sent_at);
 }
 
-/* Timeouts follow it, so an outage of the network must not count. Older nodes may state no time. */
+/* Timeouts follow it, so an outage of the network must not count. */
 static inline uint64_t read_latency_ns(const struct xbd_hdr *data, uint64_t rtt)
 {
 	return data->commit ? min_u64(rtt, data->commit + RTO_MAX_NS) : rtt;
@@ -215,7 +215,7 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 				uint64_t answered)
 {
 	bool is_data = h->type == XBD_T_DATA;
-	uint64_t held_ns = is_prompt ? 0 : h->commit; /* older nodes report 0 */
+	uint64_t held_ns = is_prompt ? 0 : h->commit;
 
 	if (is_data && h->nfrag && !h->frag) { /* zeroes need no disk */
 		read_note_latency(p, now, read_latency_ns(h, rtt));

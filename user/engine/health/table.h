@@ -341,10 +341,9 @@
 	  "the disk of node {node} holds another volume under the same shard number, like a disk " \
 	  "of another cluster, and is not written to",                                             \
 	  "put the right disk back, and this one into its own cluster")                            \
-	X(NODE_TOO_OLD, DEGRADED, "export",                                                        \
-	  "node {node} is not used, because its version supports neither encryption nor "          \
-	  "snapshots",                                                                             \
-	  "upgrade xbd on that node")                                                              \
+	X(NODE_TOO_OLD, DEGRADED, "export or node",                                                \
+	  "node {node} is not used, because it runs a version before 0.1.6",                       \
+	  "on its host, stop all daemons of xbd, install this version, and start them")            \
 	X(NODE_ADDRESS_TAKEN, DEGRADED, "export", "{other} now has the address of node {node}",    \
 	  "set the new address with \"xbd node add {node} ADDRESS\"")                              \
 	X(NODE_ADDRESS_UNCONFIRMED, DEGRADED, "export",                                            \

@@ -5,9 +5,7 @@
  */
 #include "engine/replica/internal.h"
 
-#define REQUEST_EVERY_NS                                                                           \
-	(500 * NS_MS) /* such a LEASED is not batched, and old owners ignore it                    \
-		       */
+#define REQUEST_EVERY_NS (500 * NS_MS) /* such a LEASED is not batched */
 
 void replica_request_comparison(struct replica *r, uint32_t shard)
 {

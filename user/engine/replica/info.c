@@ -88,7 +88,7 @@ static uint32_t check_writes(const struct replica *r, const struct xbd_hdr *h)
 	return XBD_INFO_CHECKED;
 }
 
-/* Standbys of all versions poll with a bare INFO. Commands that poll set flags in `ver2`. */
+/* Standbys poll with a bare INFO. Commands that poll set flags in `ver2`. */
 static void note_standby(struct replica *r, const struct xbd_hdr *h)
 {
 	struct replica_shard *sh = replica_find_shard(r, h->shard);

@@ -29,9 +29,8 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.sender = state.slot,
 		.shard = sh->id,
 		.ver = ver,
-		.ver2 = XBD_PROMISED_COPIES | XBD_PROMISED_BOOKS | XBD_PROMISED_PLACEHOLDERS |
-			XBD_PROMISED_RANGES | XBD_PROMISED_ALLOCATES | disk_report_encode(r->disk) |
-			encode_write_age(r, sh),
+		.ver2 = XBD_PROMISED_FEATURES | XBD_LEVEL << XBD_LEVEL_SHIFT |
+			disk_report_encode(r->disk) | encode_write_age(r, sh),
 		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,

@@ -70,7 +70,7 @@ static bool counts_as_down(const struct node_daemon *d)
 	       (!is_opening(d) || is_hung(d) || d->reopen.errors || io_disk_is_in_doubt(d->disk));
 }
 
-/* Older versions do not set the flag: they would take any reply for that of a working node. */
+/* A sender that does not set the flag would take any reply for that of a working node. */
 static void report_progress(void *ctx, const struct xbd_msg *m)
 {
 	struct node_daemon *d = ctx;

@@ -57,6 +57,7 @@ static void answer(struct crowd *c, uint32_t node, const struct xbd_send *s)
 		st->prom = XBD_VER_EPOCH(s->ver);
 		st->slot = s->sender;
 		a.len = sizeof(*st);
+		a.ver2 = XBD_PROMISED_FEATURES;
 		a.commit = XBD_LEASE_MAX_MS;
 	} else if (s->type == XBD_T_SYNC) {
 		sync_shard(st, s);
@@ -64,7 +65,7 @@ static void answer(struct crowd *c, uint32_t node, const struct xbd_send *s)
 		memcpy(&accept, s->body, sizeof(accept));
 		st->rec = accept.rec;
 		memcpy(st->seen, accept.seen, sizeof(accept.seen));
-	} else if (s->type == XBD_T_LEASE && !c->store[node].earlier) {
+	} else if (s->type == XBD_T_LEASE) {
 		a.count = XBD_LEASES_MAX;
 	}
 	say(c, node, &a, st);
@@ -83,6 +84,10 @@ static void answer_list(struct crowd *c, uint32_t node, const struct xbd_send *s
 	for (uint32_t k = 0; k < asked.count; k++) {
 		assert_true(lease_list_get(&asked, &m, k, &one));
 		assert_int_equal(crowd_node(c, one.h.shard - FIRST_ID, one.h.sender), node);
+		if (c->lost_first && one.h.shard == FIRST_ID) {
+			c->store[node].has_lost = true;
+			continue;
+		}
 		assert_true(
 			lease_list_add_answer(&leased, &(struct xbd_send){.type = XBD_T_LEASED,
 									  .shard = one.h.shard,
@@ -134,8 +139,6 @@ static void on_send(void *ctx, uint64_t mask, const struct xbd_send *s)
 		    &(struct xbd_info){0});
 	else if (s->type != XBD_T_LEASES)
 		answer(c, node, s);
-	else if (store->earlier)
-		store->unknown++;
 	else
 		answer_list(c, node, s);
 }
@@ -151,7 +154,7 @@ static void on_ping(void *ctx, uint32_t node)
 {
 	struct crowd *c = ctx;
 
-	assert_true(c->store[node].silent || c->store[node].earlier);
+	assert_true(c->store[node].silent || c->store[node].has_lost);
 }
 
 static struct xbd_uuid store_name(uint32_t node)
@@ -186,7 +189,8 @@ struct crowd *crowd_start(uint32_t shards, uint32_t nodes, uint32_t blocks)
 		.send = on_send, .event = on_event, .ping = on_ping};
 	struct co_shard_config *table = calloc(shards, sizeof(*table));
 	struct crowd *c = calloc(1, sizeof(*c));
-	struct co_config cfg = {.size = (uint64_t)shards * blocks * XBD_BLOCK_SIZE,
+	struct co_config cfg = {.rest_after_ms = UINT32_MAX,
+				.size = (uint64_t)shards * blocks * XBD_BLOCK_SIZE,
 				.shard_blocks = blocks,
 				.nshards = shards,
 				.nnodes = nodes,

@@ -19,9 +19,9 @@
 #define CROWD_INTERVALS 10u /* between leases, in a second */
 
 struct crowd_store {
-	bool silent, earlier;
+	bool silent;
+	bool has_lost;		 /* a lease, by `lost_first` */
 	unsigned packets, lists; /* to it: all, and LEASES among them */
-	unsigned unknown;	 /* lists that it did not understand */
 };
 
 struct crowd_answer {
@@ -42,7 +42,7 @@ struct crowd {
 	uint32_t burst; /* the most answers that came together */
 	unsigned ticks; /* how often co_tick() was called */
 	unsigned notes[CO_EVENT_END];
-	bool lost_first;   /* stores do not answer single leases of the first shard */
+	bool lost_first;   /* stores do not answer leases of the first shard */
 	unsigned writes;   /* messages */
 	bool acknowledges; /* else they are not answered */
 };

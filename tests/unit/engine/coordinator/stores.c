@@ -114,10 +114,8 @@ static void promise(struct world *w, uint32_t node, const struct held *h)
 	p->st.prom = epoch;
 	p->st.owner = req.owner;
 	p->st.slot = req.slot;
-	a.ver2 = (p->copies ? XBD_PROMISED_COPIES : 0) | (p->old ? 0 : XBD_PROMISED_BOOKS);
-	a.ver2 |= p->ranges ? XBD_PROMISED_RANGES : 0;
-	a.ver2 |= p->allocates ? XBD_PROMISED_ALLOCATES : 0;
-	a.commit = p->old ? 0 : p->lease_ms ? p->lease_ms : XBD_LEASE_MAX_MS;
+	a.ver2 = XBD_PROMISED_FEATURES & ~p->lacks; /* and no level, as from 0.1.6 */
+	a.commit = p->lease_ms ? p->lease_ms : XBD_LEASE_MAX_MS;
 	a.len = sizeof(p->st);
 	world_say(w, node, &a, &p->st);
 }
@@ -176,7 +174,6 @@ static void repair_range(struct world *w, uint32_t node, const struct held *h)
 {
 	struct xbd_hdr a = world_reply_to(h, XBD_T_REPAIRED, XBD_S_OK);
 
-	assert_true(w->store[node].ranges);
 	for (uint32_t b = h->s.block; b < h->s.block + h->s.count; b++) {
 		assert_in_range(w->store[node].block[b].ver, !!h->s.ver2, h->s.ver2);
 		put(&w->store[node], b, h->s.commit, NULL, h->s.flags);
@@ -225,7 +222,7 @@ static uint32_t region_no(const struct pstore *p, const struct held *h, uint32_t
 		data += b->ver && !(b->flags & (XBD_F_ZERO | XBD_F_TRIM));
 		bad += (b->flags & XBD_F_BAD) != 0;
 	}
-	if (!(h->s.commit & XBD_REGIONS_DATA) || p->old)
+	if (!(h->s.commit & XBD_REGIONS_DATA))
 		return newer || bad ? r : UINT32_MAX;
 	if (!data && !bad)
 		return UINT32_MAX;
@@ -396,7 +393,7 @@ void pstore_obey(struct world *w, uint32_t node, const struct held *h)
 		struct xbd_hdr a = world_reply_to(h, XBD_T_INFO_R, XBD_S_OK);
 
 		a.len = sizeof(struct xbd_info);
-		world_say(w, node, &a, &(struct xbd_info){0});
+		world_say(w, node, &a, &(struct xbd_info){.flags = p->info_flags});
 	} else if (!p->shard || epoch > p->st.prom || epoch <= p->before) {
 		if (h->s.type == XBD_T_LEASE || epoch == p->st.prom)
 			simple(w, node, h, XBD_T_LEASED, p->shard ? XBD_S_INVALID : XBD_S_NOSHARD);

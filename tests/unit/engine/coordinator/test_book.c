@@ -45,19 +45,6 @@ static void a_plain_volume_refuses_io_with_a_key(void **state)
 	expect_no_key(*state);
 }
 
-static void a_store_that_knows_no_books_is_not_used_for_a_marked_shard(void **state)
-{
-	struct world *w = *state;
-
-	w->store[2].old = true;
-	open_with(w, XBD_MARK_BOOK, false);
-	world_do(w, CO_WRITE, 0, BLOCK, 1);
-	assert_true(store_is(&w->store[0], 0, 1));
-	assert_int_equal(w->store[0].st.rec.marks & XBD_MARK_BOOK, XBD_MARK_BOOK);
-	assert_int_equal(w->store[2].got[XBD_T_WRITE] + w->store[2].got[XBD_T_ACCEPT], 0);
-	assert_int_equal(world_status(w).replica[2].silence, CO_SILENCE_OLD);
-}
-
 static void list_no_cuts(struct world *w)
 {
 	for (uint32_t i = 0; i < NODES; i++) {
@@ -126,7 +113,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(an_encrypted_volume_refuses_io_without_a_key),
 		TEST(a_plain_volume_refuses_io_with_a_key),
-		TEST(a_store_that_knows_no_books_is_not_used_for_a_marked_shard),
 		TEST(cuts_are_synced_with_a_store_that_promises_late),
 		TEST(cuts_are_synced_with_a_store_that_accepts_late),
 		TEST(cuts_do_not_wait_for_a_store_that_is_down),

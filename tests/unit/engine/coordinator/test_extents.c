@@ -88,17 +88,13 @@ static void runs_tell_full_regions_from_others(void **state)
 	fill(w, 20);
 	world_do(w, CO_TRIM, 20 * REGION, REGION, 0);
 	world_do(w, CO_ZERO, 100 * REGION, 7 * REGION, 0);
-	for (unsigned old = 0; old < 2; old++) {
-		for (uint32_t i = 0; i < NODES; i++)
-			w->store[i].old = old;
-		q = world_do(w, CO_EXTENTS, 0, BLOCKS * BLOCK, 0);
-		is_run(q, 0, 3, HOLE);
-		is_run(q, 1, 2, old ? CO_MAP_ASK : 0);
-		is_run(q, 2, 4, HOLE);
-		is_run(q, 3, 1, CO_MAP_ASK);
-		is_run(q, 4, old ? 10 : BLOCKS / XBD_REGION_BLOCKS - 10, HOLE);
-		is_run(q, 5, old, ((const struct co_run *)q->r.buf)[5].state);
-	}
+	q = world_do(w, CO_EXTENTS, 0, BLOCKS * BLOCK, 0);
+	is_run(q, 0, 3, HOLE);
+	is_run(q, 1, 2, 0);
+	is_run(q, 2, 4, HOLE);
+	is_run(q, 3, 1, CO_MAP_ASK);
+	is_run(q, 4, BLOCKS / XBD_REGION_BLOCKS - 10, HOLE);
+	is_run(q, 5, 0, ((const struct co_run *)q->r.buf)[5].state);
 }
 
 /* Each store in turn lacks what the two others have. */

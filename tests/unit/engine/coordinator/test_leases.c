@@ -38,23 +38,6 @@ static void a_single_lease_needs_no_list(void **state)
 	crowd_free(c);
 }
 
-/* It drops lists without a word: so it must not get any, whatever it was before. */
-static void a_node_that_becomes_an_earlier_version_keeps_its_leases(void **state)
-{
-	struct crowd *c = crowd_new(20, CROWD_REPLICAS, BLOCKS);
-
-	assert_true(c->store[1].lists > 0);
-	c->store[1].earlier = true;
-	crowd_run(c, 10 * SECOND);
-	assert_in_range(c->store[1].unknown, 1, 2);
-	assert_int_equal(c->notes[CO_EVENT_REPLICA_DOWN], 0);
-	assert_int_equal(crowd_count(c, SECOND), CROWD_INTERVALS * (2 + 20));
-	c->store[1].earlier = false;
-	crowd_run(c, SECOND);
-	assert_int_equal(crowd_count(c, SECOND), CROWD_INTERVALS * 3);
-	crowd_free(c);
-}
-
 static void an_unreachable_node_gets_one_probe_per_round(void **state)
 {
 	struct crowd *c = crowd_new(20, CROWD_REPLICAS, BLOCKS);
@@ -153,8 +136,6 @@ static void no_write_starts_before_all_shards_are_confirmed(void **state)
 			     .release = ignore_request};
 
 	c->lost_first = true;
-	for (unsigned i = 0; i < 3; i++)
-		c->store[i].earlier = true;
 	crowd_run(c, 50 * MS);
 	assert_true(co_is_serving(c->co));
 	co_submit(c->co, c->now, &req);
@@ -173,7 +154,6 @@ int main(void)
 		cmocka_unit_test(an_idle_volume_costs_packets_by_its_stores),
 		cmocka_unit_test(a_list_that_is_full_is_followed_by_another),
 		cmocka_unit_test(a_single_lease_needs_no_list),
-		cmocka_unit_test(a_node_that_becomes_an_earlier_version_keeps_its_leases),
 		cmocka_unit_test(an_unreachable_node_gets_one_probe_per_round),
 		cmocka_unit_test(an_idle_volume_is_woken_for_its_leases_alone),
 		cmocka_unit_test(shards_are_opened_some_at_a_time),

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "engine/coordinator/standby.h"
+
 static void open_now(struct world *w)
 {
 	co_open(w->co, w->now);
@@ -396,12 +398,81 @@ static void leases_are_given_back_at_the_end(void **state)
 		assert_int_equal(w->store[i].got[XBD_T_RELEASE], 1);
 }
 
+static void a_store_that_lacks_a_feature_is_not_used(void **state)
+{
+	for (uint64_t left = XBD_PROMISED_FEATURES; left; left &= left - 1) {
+		struct world *w = *state;
+
+		w->store[2].lacks = left & -left;
+		open_now(w);
+		world_run(w, 1000 * MS);
+		world_do(w, CO_WRITE, 0, BLOCK, 1);
+		assert_int_equal(w->store[2].got[XBD_T_WRITE] + w->store[2].got[XBD_T_SYNC] +
+					 w->store[2].got[XBD_T_ACCEPT],
+				 0);
+		assert_int_equal(world_status(w).replica[2].state, CO_REPLICA_DOWN);
+		assert_int_equal(world_status(w).replica[2].silence, CO_SILENCE_OLD);
+		world_teardown(state);
+		world_setup(state);
+	}
+}
+
+/* The oldest nodes drop the probes of the path's MTU, which is not the cause to report. */
+static void old_stores_make_no_majority_until_they_are_upgraded(void **state)
+{
+	struct world *w = *state;
+
+	w->store[1].lacks = w->store[2].lacks = XBD_PROMISED_FEATURES;
+	open_now(w);
+	world_run(w, 1000 * MS);
+	co_data_path_changed(w->co, w->now, 1, false);
+	world_run(w, 5000 * MS);
+	assert_false(co_is_serving(w->co));
+	assert_int_equal(world_status(w).replica[1].silence, CO_SILENCE_OLD);
+	assert_int_equal(world_status(w).replica[2].silence, CO_SILENCE_OLD);
+	w->store[2].lacks = 0;
+	world_run(w, 2000 * MS);
+	assert_true(co_is_serving(w->co));
+	assert_int_equal(world_status(w).replica[2].state, CO_REPLICA_SYNCED);
+}
+
+static void a_standby_does_not_count_old_stores(void **state)
+{
+	struct world *w = *state;
+
+	for (unsigned i = 0; i < NODES; i++)
+		w->store[i].info_flags = XBD_INFO_HELD | XBD_INFO_OWNED;
+	w->store[0].info_flags |= XBD_INFO_REVISES;
+	co_stand_by(w->co, w->now, &(struct co_standby_config){0});
+	world_run(w, 1000 * MS);
+	assert_int_equal(co_standby_state(w->co), CO_STANDBY_BLIND);
+	w->store[1].info_flags |= XBD_INFO_REVISES;
+	world_run(w, 1000 * MS);
+	assert_int_equal(co_standby_state(w->co), CO_STANDBY_WATCHING);
+}
+
+static void an_owner_states_its_release(void **state)
+{
+	struct world *w = *state;
+	struct held *h;
+
+	world_hold(w, 0, XBD_T_PROMISE);
+	open_now(w);
+	h = world_take(w, 0, XBD_T_PROMISE);
+	assert_int_equal(XBD_LEVEL_OF(h->s.commit), XBD_LEVEL);
+	world_drop(h);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(it_opens_with_all_stores_at_once),
+		TEST(a_store_that_lacks_a_feature_is_not_used),
+		TEST(old_stores_make_no_majority_until_they_are_upgraded),
+		TEST(a_standby_does_not_count_old_stores),
+		TEST(an_owner_states_its_release),
 		TEST(it_opens_with_two_of_three),
 		TEST(it_does_not_open_with_one_of_three),
 		TEST(it_takes_a_higher_epoch_if_it_is_refused_before_serving),

@@ -283,7 +283,7 @@ static void a_shallow_buffer_is_not_flooded(void **state)
 	assert_in_range(b.dropped, 0, b.sent / 20);
 }
 
-static void an_old_target_is_filled_through_the_owner_pipelined_alike(void **state)
+static void a_target_without_a_route_is_filled_through_the_owner_pipelined_alike(void **state)
 {
 	b.w->store[TARGET].copies = false;
 	b.blocks = 2 * FILL;
@@ -319,7 +319,7 @@ static void a_source_whose_disk_hangs_is_not_reported_as_cut_off(void **state)
 	assert_int_equal(reported_sources(), 0);
 }
 
-static void a_source_of_this_version_is_preferred(void **state)
+static void a_source_with_a_route_is_preferred(void **state)
 {
 	b.w->store[0].copies = false;
 	open_volume();
@@ -394,11 +394,11 @@ int main(void)
 		TEST(a_lossy_link_does_not_send_the_data_through_the_owner),
 		TEST(jitter_is_not_taken_for_a_queue),
 		TEST(a_shallow_buffer_is_not_flooded),
-		TEST(an_old_target_is_filled_through_the_owner_pipelined_alike),
+		TEST(a_target_without_a_route_is_filled_through_the_owner_pipelined_alike),
 		TEST(nodes_that_do_not_reach_each_other_cost_little_time),
 		TEST(a_source_that_reaches_the_target_is_preferred),
 		TEST(a_source_whose_disk_hangs_is_not_reported_as_cut_off),
-		TEST(a_source_of_this_version_is_preferred),
+		TEST(a_source_with_a_route_is_preferred),
 		TEST(a_near_source_is_preferred),
 		TEST(a_source_that_sends_nothing_is_replaced),
 		TEST(the_direct_way_is_taken_again_when_it_works),

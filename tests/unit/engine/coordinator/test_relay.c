@@ -286,18 +286,6 @@ static void the_setting_overrides_the_load(void **state)
 	}
 }
 
-static void an_old_node_is_a_target_but_no_head(void **state)
-{
-	struct world *w = *state;
-
-	w->store[1].room = ROOM;
-	world_run(w, 200 * MS);
-	write_for(w, 20);
-	write_for(w, 48);
-	assert_int_equal(w->direct + w->headed[1] + w->store[1].got[XBD_T_PEER], 0);
-	assert_int_equal(w->headed[0], 24);
-}
-
 static void a_replica_on_this_host_is_sent_its_copy_directly(void **state)
 {
 	struct world *w = *state;
@@ -436,7 +424,6 @@ int main(void)
 		T(a_remote_bottleneck_starts_the_relay),
 		T(a_remote_bottleneck_starts_the_relay_of_a_polling_host),
 		T(the_setting_overrides_the_load),
-		T(an_old_node_is_a_target_but_no_head),
 		T(a_replica_on_this_host_is_sent_its_copy_directly),
 		T(a_new_address_is_confirmed_before_it_is_used),
 		T(nodes_that_reach_nobody_delay_no_write),

@@ -49,9 +49,10 @@ static void a_store_that_was_away_gets_what_it_missed(void **state)
 }
 
 /* Store 2 misses the trim of a region whose blocks all had different versions. */
-static unsigned count_repairs_of_a_trim(struct world *w, bool ranges)
+static void a_trimmed_region_takes_two_repairs(void **state)
 {
-	w->store[2].ranges = ranges;
+	struct world *w = *state;
+
 	co_open(w->co, w->now);
 	world_run(w, 100 * MS);
 	for (uint64_t i = 0; i < 64; i++)
@@ -63,17 +64,7 @@ static unsigned count_repairs_of_a_trim(struct world *w, bool ranges)
 	world_run(w, 1000 * MS);
 	for (uint32_t i = 0; i < 64; i++)
 		assert_true(w->store[2].block[i].ver == w->store[0].block[i].ver);
-	return w->store[2].got[XBD_T_REPAIR];
-}
-
-static void a_trimmed_region_takes_two_repairs(void **state)
-{
-	assert_int_equal(count_repairs_of_a_trim(*state, true), 2);
-}
-
-static void an_older_store_gets_a_repair_for_each_trimmed_block(void **state)
-{
-	assert_int_equal(count_repairs_of_a_trim(*state, false), 64);
+	assert_int_equal(w->store[2].got[XBD_T_REPAIR], 2);
 }
 
 static void damage_that_a_store_tells_of_is_repaired(void **state)
@@ -227,7 +218,10 @@ static void a_store_with_a_disk_error_is_left_out_for_a_while(void **state)
 	}
 	assert_int_equal(w->store[2].got[XBD_T_WRITE] + w->store[2].got[XBD_T_READ], before);
 	world_let(w, 2, XBD_T_WRITE);
-	world_run(w, 6000 * MS);
+	for (unsigned i = 0; i < 6; i++) { /* an idle volume would not try it */
+		world_run(w, 1000 * MS);
+		world_do(w, CO_READ, 0, BLOCK, 0);
+	}
 	assert_int_equal(world_status(w).replica[2].state, CO_REPLICA_SYNCED);
 	for (uint32_t i = 0; i < 20; i++)
 		assert_true(store_is(&w->store[2], i, 2));
@@ -452,7 +446,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_store_that_was_away_gets_what_it_missed),
 		FRESH(a_trimmed_region_takes_two_repairs),
-		FRESH(an_older_store_gets_a_repair_for_each_trimmed_block),
 		TEST(damage_that_a_store_tells_of_is_repaired),
 		TEST(the_complete_point_stays_while_a_store_lags),
 		TEST(a_repair_does_not_undo_a_write_in_between),

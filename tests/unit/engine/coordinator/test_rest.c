@@ -6,7 +6,7 @@
 #define SECOND (1000 * MS)
 #define ROOM   (1ull << 40 | XBD_ROOM_SAID)
 
-/* Stores that know of rests, and a volume that has had no request for a while. */
+/* A volume that has had no request for a while. */
 static void fall_asleep(struct world *w)
 {
 	for (unsigned i = 0; i < NODES; i++)
@@ -42,21 +42,6 @@ static void stores_are_asked_seldom(void **state)
 	assert_in_range(count_leases(w) - before, 9 * NODES, 10 * NODES);
 	assert_int_equal(w->notes[CO_EVENT_SUSPENDED] + w->notes[CO_EVENT_REPLICA_DOWN], 0);
 	assert_int_equal(world_status(w).phase, CO_SERVING);
-}
-
-/* A store of a version without rests would take the volume for free. */
-static void a_store_that_does_not_know_keeps_the_volume_awake(void **state)
-{
-	struct world *w = *state;
-	unsigned before;
-
-	fall_asleep(w);
-	w->store[1].room = ROOM;
-	world_run(w, 15 * SECOND);
-	assert_false(co_is_resting(w->co));
-	before = count_leases(w);
-	world_run(w, 10 * SECOND);
-	assert_in_range(count_leases(w) - before, 99 * NODES, 101 * NODES);
 }
 
 static void the_first_read_asks_for_leases_and_waits_for_nothing_else(void **state)
@@ -309,7 +294,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup_open, world_teardown)
 		TEST(stores_are_asked_seldom),
-		TEST(a_store_that_does_not_know_keeps_the_volume_awake),
 		TEST(the_first_read_asks_for_leases_and_waits_for_nothing_else),
 		TEST(a_write_needs_no_lease),
 		TEST(the_answer_to_another_question_is_no_lease),

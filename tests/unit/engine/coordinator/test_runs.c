@@ -4,12 +4,11 @@
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
-/* The sources know no COPY. Returns the blocks whose REPAIR had the flag MORE. */
-static unsigned find_blocks_with_more(struct world *w, bool target_knows_more)
+static void a_run_through_the_owner_announces_its_next_blocks(void **state)
 {
+	struct world *w = *state;
 	unsigned blocks = 0;
 
-	w->store[2].copies = target_knows_more;
 	co_open(w->co, w->now);
 	world_run(w, 100 * MS);
 	w->store[2].silent = true;
@@ -29,24 +28,13 @@ static unsigned find_blocks_with_more(struct world *w, bool target_knows_more)
 		blocks |= h->s.flags & XBD_F_MORE ? 1u << h->s.block : 0;
 		world_answer(w, h);
 	}
-	return blocks;
-}
-
-static void a_run_through_the_owner_announces_its_next_blocks(void **state)
-{
-	assert_int_equal(find_blocks_with_more(*state, true), 0x13);
-}
-
-static void a_run_to_an_old_store_has_no_flags(void **state)
-{
-	assert_int_equal(find_blocks_with_more(*state, false), 0);
+	assert_int_equal(blocks, 0x13);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_run_through_the_owner_announces_its_next_blocks),
-		TEST(a_run_to_an_old_store_has_no_flags),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -110,23 +110,6 @@ static void a_small_trim_asks_nothing(void **state)
 	assert_int_equal(sent(w, XBD_T_REGIONS), asked);
 }
 
-/* It calls zeroes data: these are trimmed again, and nothing else is. */
-static void older_stores_do_as_well(void **state)
-{
-	struct world *w = *state;
-
-	for (uint32_t i = 0; i < NODES; i++)
-		w->store[i].old = true;
-	world_do(w, CO_WRITE, 3 * REGION, BLOCK, 1);
-	for (unsigned k = 0; k < 3; k++) {
-		hold_all(w, XBD_T_WRITE);
-		world_submit(w, CO_TRIM, 0, CO_RANGE, 0);
-		is_sent(w, 3 * XBD_REGION_BLOCKS, XBD_REGION_BLOCKS);
-		let_all(w, XBD_T_WRITE);
-	}
-	assert_true(world_is(world_do(w, CO_READ, 3 * REGION, BLOCK, 0), 0));
-}
-
 /* Each store in turn is the only one that answers, and has missed a write. */
 static void what_a_store_lacks_is_trimmed(void **state)
 {
@@ -281,7 +264,6 @@ int main(void)
 		TEST_NEW(a_trim_is_sent_where_data_is),
 		TEST_NEW(more_data_takes_more_questions),
 		TEST_NEW(a_small_trim_asks_nothing),
-		TEST(older_stores_do_as_well),
 		TEST(what_a_store_lacks_is_trimmed),
 		TEST_NEW(a_trim_that_is_not_complete_proves_nothing),
 		TEST_NEW(a_younger_write_waits_until_a_trim_is_sent),

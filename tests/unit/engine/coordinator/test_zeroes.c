@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Writes of zeroes, which stores that allocate get without a body. */
+/* Writes of zeroes, which stores get without a body. */
 #include "engine/coordinator/state/state.h"
 #include "world.h"
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
-static void open_with(struct world *w, uint8_t allocating)
+static void open_volume(struct world *w)
 {
-	for (uint32_t i = 0; i < NODES; i++)
-		w->store[i].allocates = allocating >> i & 1;
 	co_open(w->co, w->now);
 	world_run(w, 1000 * MS);
 	world_open_windows(w);
@@ -16,14 +14,13 @@ static void open_with(struct world *w, uint8_t allocating)
 		world_hold(w, i, XBD_T_WRITE);
 }
 
-static void expect_write(struct world *w, uint32_t node, bool has_body)
+static void expect_write(struct world *w, uint32_t node)
 {
 	struct held *h = world_take(w, node, XBD_T_WRITE);
 
-	assert_int_equal(h->s.body_len, has_body ? h->s.count * BLOCK : 0);
-	assert_int_equal(h->s.flags & ~XBD_F_RETRY, has_body ? 0 : XBD_F_ZERO);
-	assert_int_equal(h->s.commit, has_body ? 0 : XBD_WRITE_ALLOCATES);
-	assert_int_equal(h->s.sender, has_body ? XBD_SLOT_NONE : node);
+	assert_int_equal(h->s.body_len, 0);
+	assert_int_equal(h->s.flags & ~XBD_F_RETRY, XBD_F_ZERO);
+	assert_int_equal(h->s.commit, XBD_WRITE_ALLOCATES);
 	world_answer(w, h);
 	world_step(w);
 }
@@ -33,43 +30,33 @@ static void zeroes_travel_without_a_body(void **state)
 	struct world *w = *state;
 	struct want *q;
 
-	open_with(w, 0x7);
+	open_volume(w);
 	q = world_submit(w, CO_WRITE, 0, CO_CHUNK, 0);
 	assert_int_equal(w->co->path[0].writes.in_flight, 0);
-	expect_write(w, 0, false);
+	expect_write(w, 0);
 	world_drop(world_take(w, 1, XBD_T_WRITE));
 	world_drop(world_take(w, 2, XBD_T_WRITE));
 	world_run(w, 50 * MS);
 	assert_false(q->done);
-	expect_write(w, 1, false);
+	expect_write(w, 1);
 	assert_true(q->done && !q->r.res);
 	world_let(w, 2, XBD_T_WRITE);
 }
 
-static void all_get_data_if_one_store_is_old(void **state)
-{
-	struct world *w = *state;
-
-	open_with(w, 0x3);
-	world_submit(w, CO_WRITE, 0, CO_CHUNK, 0);
-	for (uint32_t i = 0; i < NODES; i++)
-		expect_write(w, i, true);
-}
-
-static void an_old_store_that_returns_gets_data(void **state)
+static void a_store_that_returns_gets_no_body_either(void **state)
 {
 	struct world *w = *state;
 	struct want *q;
 
-	open_with(w, 0x3);
+	open_volume(w);
 	w->store[2].silent = true;
 	world_run(w, 1000 * MS);
 	q = world_submit(w, CO_WRITE, 0, BLOCK, 0);
-	expect_write(w, 0, false);
+	expect_write(w, 0);
 	w->store[2].silent = false;
 	world_run(w, 300 * MS);
 	assert_false(q->done);
-	expect_write(w, 2, true);
+	expect_write(w, 2);
 	assert_true(q->done && !q->r.res);
 	world_let(w, 1, XBD_T_WRITE);
 }
@@ -78,7 +65,7 @@ static void zeroes_wait_for_the_buffers_of_a_store_and_pass_it(void **state)
 {
 	struct world *w = *state;
 
-	open_with(w, 0x7);
+	open_volume(w);
 	world_let(w, 0, XBD_T_WRITE);
 	world_let(w, 1, XBD_T_WRITE);
 	w->co->shards[0].replica[2].flow.room = 4 * CO_CHUNK;
@@ -93,8 +80,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(zeroes_travel_without_a_body),
-		TEST(all_get_data_if_one_store_is_old),
-		TEST(an_old_store_that_returns_gets_data),
+		TEST(a_store_that_returns_gets_no_body_either),
 		TEST(zeroes_wait_for_the_buffers_of_a_store_and_pass_it),
 	};
 

@@ -46,11 +46,10 @@ static void to_node(struct world *w, uint32_t node, const struct xbd_send *s)
 {
 	struct pstore *p = &w->store[node];
 	struct held *h, **end = &w->held;
-	bool is_allocation = !s->body && s->commit == XBD_WRITE_ALLOCATES;
 
 	XBD_ASSERT(s->shard == SHARD);
 	/* what is for one store names it */
-	XBD_ASSERT(s->sender == ((s->type == XBD_T_WRITE && !is_allocation) || s->type == XBD_T_INFO
+	XBD_ASSERT(s->sender == (s->type == XBD_T_WRITE || s->type == XBD_T_INFO
 					 ? XBD_SLOT_NONE
 					 : (p->slot ? p->slot : node)));
 	p->got[s->type]++;
@@ -113,8 +112,10 @@ static uint64_t on_backlog(void *ctx)
 
 static bool on_locate(void *ctx, uint32_t source, uint32_t target, struct xbd_copy_target *out)
 {
+	const struct world *w = ctx;
+
 	*out = (struct xbd_copy_target){.port = (uint16_t)target};
-	return true;
+	return w->store[source].copies && w->store[target].copies;
 }
 
 static uint64_t on_next_cut(void *ctx, uint32_t index, uint64_t after)

@@ -43,16 +43,15 @@ struct pblock {
 
 /* What a store is and has. */
 struct pstore {
-	bool silent;	   /* hears nothing, says nothing */
-	bool old;	   /* does not know XBD_REGIONS_DATA or books, and states no lease */
-	bool copies;	   /* says that it knows COPY; the test has to hold and perform those */
-	bool ranges;	   /* says that it takes a REPAIR of a range */
-	bool allocates;	   /* says that it takes XBD_WRITE_ALLOCATES */
-	uint32_t lease_ms; /* that it grants; 0 = the default */
-	uint64_t hold;	   /* bit per type: kept for the test */
-	bool shard;	   /* it holds the shard */
-	uint32_t before;   /* epoch promised before it started the last time */
-	uint8_t cut;	   /* nodes (bits) that its relayed writes do not reach */
+	bool silent;	     /* hears nothing, says nothing */
+	bool copies;	     /* other nodes reach it; the test has to hold and perform each COPY */
+	uint64_t lacks;	     /* of XBD_PROMISED_FEATURES */
+	uint32_t info_flags; /* of its INFO_R */
+	uint32_t lease_ms;   /* that it grants; 0 = the default */
+	uint64_t hold;	     /* bit per type: kept for the test */
+	bool shard;	     /* it holds the shard */
+	uint32_t before;     /* epoch promised before it started the last time */
+	uint8_t cut;	     /* nodes (bits) that its relayed writes do not reach */
 	struct xbd_state st;
 	struct pblock *block;
 	uint8_t slot;		 /* that it has; 0 = its number */

@@ -20,6 +20,8 @@ static void a_promise_is_durable_before_it_is_answered(void **state)
 	a = rig_sent(g, XBD_T_PROMISED, ALICE);
 	memcpy(&st, a->s.body, sizeof(st));
 	assert_int_equal(a->s.status, XBD_S_OK);
+	assert_int_equal(a->s.ver2 & 0x100f, 0x100f); /* owners of 0.1.6 read each of these bits */
+	assert_int_equal(XBD_LEVEL_OF(a->s.ver2), XBD_LEVEL);
 	assert_int_equal(st.prom, 5);
 	assert_int_equal(st.synced, 1);
 	assert_int_equal(st.slot, 2);

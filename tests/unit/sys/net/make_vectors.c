@@ -49,7 +49,6 @@ static void good_operations(void)
 
 static void good_relay(void)
 {
-	const struct xbd_address peer = {{[10] = 0xff, 0xff, 192, 0, 2, 1}};
 	struct xbd_send s = with_data(XBD_T_WRITE, 1);
 
 	s.commit = xbd_relay_make(1, 0x5);
@@ -57,7 +56,7 @@ static void good_relay(void)
 	s = message(XBD_T_PEER);
 	s.block = 2;
 	s.count = XBD_PORT;
-	memcpy(&s.commit, &peer.b[8], sizeof(s.commit));
+	memcpy(&s.commit, (uint8_t[8]){0, 0, 0xff, 0xff, 192, 0, 2, 1}, sizeof(s.commit));
 	good(&s, 1024, 0, "slot 2 is at 192.0.2.1:7117");
 }
 
@@ -162,6 +161,17 @@ static void good_acks(void)
 	s.body = &units;
 	s.body_len = sizeof(units);
 	good(&s, 1024, 0, "what has arrived of an operation");
+}
+
+static void good_levels(void)
+{
+	struct xbd_send s = with_body(XBD_T_PROMISE, zeroes, sizeof(struct xbd_promise));
+
+	s.commit = XBD_LEVEL << XBD_LEVEL_SHIFT | XBD_KNOWS_BOOKS;
+	good(&s, 1024, 0, "the request for a promise, with the owner's release level");
+	s = with_body(XBD_T_PROMISED, zeroes, sizeof(struct xbd_state));
+	s.ver2 = XBD_LEVEL << XBD_LEVEL_SHIFT | XBD_PROMISED_FEATURES;
+	good(&s, 1024, 0, "a promise with the node's features and release level");
 }
 
 static void good_control(void)
@@ -473,6 +483,7 @@ int main(void)
 	good_copies();
 	good_acks();
 	good_control();
+	good_levels();
 	good_leases();
 	good_relay();
 	good_probes();

@@ -108,11 +108,6 @@ int co_add_book(struct co *co, uint64_t now_ns)
 		return -XBD_EFENCED;
 	if (co->confirmed != CO_CONFIRMED || !co_is_serving(co))
 		return -EINPROGRESS;
-	for (struct co_shard *sh = co->shards; sh < co->shards + co->cfg.nshards; sh++)
-		FOR_SLOTS (sh, i)
-			if (co_has_promised(&sh->replica[i]) &&
-			    !sh->replica[i].identity.knows_books)
-				return -EPROTONOSUPPORT;
 	for (struct co_shard *sh = co->shards; sh < co->shards + co->cfg.nshards; sh++) {
 		if (!rec_has_book(&sh->record))
 			mark_shard(sh);

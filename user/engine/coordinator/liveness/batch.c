@@ -17,15 +17,12 @@ static void send_batch(struct co *co, uint32_t node)
 	struct xbd_send s;
 
 	/* A single lease needs no body. */
-	if (l->count == 1 || (b->asked_at && b->asked_at < co->now)) {
+	if (l->count == 1) {
 		send_to_node(co, node, &b->first);
-		l->u.lease[0] = l->u.lease[--l->count];
-	}
-	if (l->count) {
+	} else {
 		s = lease_list_message(l, XBD_T_LEASES, b->first.stamp, 0);
 		s.ver2 = b->first.ver2;
 		send_to_node(co, node, &s);
-		b->asked_at = co->now;
 	}
 	l->count = 0;
 	co->batches &= ~(1ull << node);
@@ -40,7 +37,7 @@ void co_batch_add(struct co_shard *sh, uint8_t slot, const struct xbd_send *leas
 
 	XBD_ASSERT(lease->type == XBD_T_LEASE && lease->shard == sh->id);
 	/* a list may be as long as the shortest data: where none gets through, leases may */
-	if (!b->takes_lists || co->host[node].no_data || co_link_is_unreachable(co, node)) {
+	if (co->host[node].no_data || co_link_is_unreachable(co, node)) {
 		co_send_to(sh, bit8(slot), lease);
 		return;
 	}
@@ -58,13 +55,4 @@ void co_batch_send(struct co *co)
 {
 	while (co->batches)
 		send_batch(co, (uint32_t)__builtin_ctzll(co->batches));
-}
-
-void co_batch_note_answer(struct co *co, uint32_t node, const struct xbd_hdr *answer)
-{
-	struct co_batch *b = &co->batch[node];
-
-	b->asked_at = 0;
-	b->takes_lists = answer->type == XBD_T_LEASES_R || answer->count;
-	b->knows_rest = answer->commit & XBD_KNOWS_REST;
 }

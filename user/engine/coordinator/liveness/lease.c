@@ -22,14 +22,12 @@
 
 void co_lease_set_grant(struct co *co, struct co_replica *r, uint64_t grant_ms)
 {
-	uint64_t certain_ms =
-		min_u64(grant_ms ? grant_ms : co->cfg.lease_min_ms, co->cfg.lease_max_ms);
+	uint64_t certain_ms = min_u64(grant_ms, co->cfg.lease_max_ms);
 
 	r->grant_ns =
 		XBD_RULE(A9_GRANTED) ? min_u64(co->lease_ns, certain_ms * NS_MS) : co->lease_ns;
 	/* A store whose lease lapses takes the volume for unused. */
-	co->lease_every_ns =
-		min_u64(co->lease_every_ns, (grant_ms ? grant_ms : LEASE_MS) * NS_MS / 3);
+	co->lease_every_ns = min_u64(co->lease_every_ns, max_u64(certain_ms, 1) * NS_MS / 3);
 }
 
 void co_lease_refresh(struct co_shard *sh)
@@ -108,7 +106,7 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 	};
 
 	if (type == XBD_T_LEASE) {
-		s.ver2 = co_rest_tell(sh->co, sh->replica[slot].node);
+		s.ver2 = co_rest_tell(sh->co);
 		if (co_rests(sh->co))
 			sh->leases.rested = s.ver;
 		else

@@ -15,7 +15,7 @@
 
 #include "engine/coordinator/state/state.h"
 
-/* A store has promised, and states how long its leases last; 0 = it is too old to. */
+/* A store has promised, and states how long its leases last. */
 void co_lease_set_grant(struct co *co, struct co_replica *r, uint64_t grant_ms);
 /* A request begins: renew leases that are too short to last until their regular renewal. */
 void co_lease_refresh(struct co_shard *sh);

@@ -19,8 +19,7 @@ static bool is_replica_quiet(const struct co_shard *sh, uint8_t slot)
 	/* But why it is down has to be known: nobody asks while the volume rests. */
 	if (!r->link.alive)
 		return !h->late_since || sh->co->now - h->late_since >= GONE_NS;
-	/* a store that does not know of rests takes the volume for free when it hears nothing */
-	if (r->link.asked_at || !sh->co->batch[r->node].knows_rest)
+	if (r->link.asked_at)
 		return false;
 	return r->link.failed_at || slot == XBD_SLOT_WITNESS ||
 	       (co_is_synced(r) && !r->dirty.count);
@@ -112,11 +111,9 @@ void co_rest_choose(struct co *co)
 	r->asked = co_rests(co);
 }
 
-uint64_t co_rest_tell(const struct co *co, uint8_t node)
+uint64_t co_rest_tell(const struct co *co)
 {
-	if (!co_rests(co) || !co->batch[node].knows_rest)
-		return 0;
-	return co->rest_every_ns / NS_MS + LATE_MS;
+	return co_rests(co) ? co->rest_every_ns / NS_MS + LATE_MS : 0;
 }
 
 void co_rest_announce(struct co_shard *sh)

@@ -34,8 +34,8 @@ void co_rest_end(struct co *co);
 bool co_rest_goes_on(struct co *co);
 /* It is time to ask the stores: may the volume rest, or must it not any more? */
 void co_rest_choose(struct co *co);
-/* What the store on this node is told in `ver2` of LEASE. */
-uint64_t co_rest_tell(const struct co *co, uint8_t node);
+/* What the stores are told in `ver2` of LEASE. */
+uint64_t co_rest_tell(const struct co *co);
 /* Tells the stores that have promised of a rest, without beginning one. */
 void co_rest_announce(struct co_shard *sh);
 

@@ -162,7 +162,7 @@ enum co_silence co_silence_reason(const struct co_shard *sh, uint8_t slot, uint6
 	*idle_ms = 0;
 	if (r->state == REPLICA_OTHER_VOLUME)
 		return CO_SILENCE_ALIEN;
-	if (r->identity.too_old && r->link.alive)
+	if (r->identity.too_old && co_link_silent_ns(co, &r->link) < DOWN_NS)
 		return CO_SILENCE_OLD;
 	if (h->no_data && co_link_silent_ns(co, &r->link) < DOWN_NS)
 		return CO_SILENCE_DATA;

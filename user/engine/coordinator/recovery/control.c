@@ -106,7 +106,7 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 	memcpy(accept.seen, rc->seen, sizeof(accept.seen));
 	if (type == XBD_T_PROMISE) {
 		s.ver2 = rec_volume_tag(&sh->catalogue.volume);
-		s.commit = sh->co->cfg.books ? XBD_KNOWS_BOOKS : 0;
+		s.commit = XBD_LEVEL << XBD_LEVEL_SHIFT | (sh->co->cfg.books ? XBD_KNOWS_BOOKS : 0);
 		s.body = &promise;
 		s.body_len = sizeof(promise);
 	} else if (type == XBD_T_CREATE) {
@@ -123,10 +123,7 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 		s.body = &accept;
 		s.body_len = sizeof(accept);
 	}
-	if (type == XBD_T_STATE) /* a store of the first release is not down if it ignores this */
-		co_send_optional(sh, bit8(slot), &s);
-	else
-		co_send_to(sh, bit8(slot), &s);
+	co_send_to(sh, bit8(slot), &s);
 }
 
 /* While the volume rests, a store that is down is asked as seldom as the others. */

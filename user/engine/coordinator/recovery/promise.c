@@ -103,15 +103,10 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 		take_refusal(sh, slot, status);
 		return;
 	}
-	r->identity.knows_books = m->h.ver2 & XBD_PROMISED_BOOKS;
-	r->identity.too_old = co_has_book(sh) && !r->identity.knows_books;
+	r->identity.too_old = ~m->h.ver2 & XBD_PROMISED_FEATURES;
 	if (r->identity.too_old || !take_state(sh, slot, m))
 		return;
 	co_replica_advance(sh, slot, REPLICA_HAS_PROMISED);
-	r->identity.takes_placeholders = m->h.ver2 & XBD_PROMISED_PLACEHOLDERS;
-	r->identity.takes_ranges = m->h.ver2 & XBD_PROMISED_RANGES;
-	r->identity.allocates = m->h.ver2 & XBD_PROMISED_ALLOCATES;
-	r->identity.copies = m->h.ver2 & XBD_PROMISED_COPIES;
 	co_lease_set_grant(sh->co, r, m->h.commit);
 	if (!sh->recovery.served)
 		note_last_write(sh->co, m->h.ver2 >> XBD_PROMISED_AGE_SHIFT);

@@ -323,20 +323,12 @@ bool co_resolve_finds_larger(const struct co_shard *sh)
 	       (from->used > sh->blocks || from->marks & ~sh->catalogue.marks & XBD_MARK_MORE);
 }
 
-/* The metadata may not know that the volume has a book. False: a store that is too old for it has
- * promised, and is ignored in the next epoch. */
-static bool adopt_marks(struct co_shard *sh)
+/* The metadata may not know that the volume has a book. */
+static void adopt_marks(struct co_shard *sh)
 {
 	sh->catalogue.marks |= sh->recovery.from.marks & XBD_MARKS_FOR_GOOD;
 	FOR_BITS (i, co_slots_promised(sh))
 		sh->catalogue.marks |= sh->replica[i].identity.promised.rec.marks & XBD_MARK_BOOK;
-	FOR_SLOTS (sh, i)
-		if (co_has_book(sh) && co_has_promised(&sh->replica[i]) &&
-		    !sh->replica[i].identity.knows_books) {
-			sh->recovery.retry_at = sh->co->now;
-			return false;
-		}
-	return true;
 }
 
 static bool resolve(struct co_shard *sh)
@@ -346,8 +338,9 @@ static bool resolve(struct co_shard *sh)
 	uint32_t newest;
 
 	note_superseded(sh);
-	if (!choose_record(sh, here, &rc->from) || co_resolve_finds_larger(sh) || !adopt_marks(sh))
+	if (!choose_record(sh, here, &rc->from) || co_resolve_finds_larger(sh))
 		return false;
+	adopt_marks(sh);
 	newest = find_newest_epoch(sh, &rc->from, here);
 	if ((newest < rc->from.epoch && !sh->members.lost) ||
 	    newest == 0) /* invariant 14: wait, never guess */

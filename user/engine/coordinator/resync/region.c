@@ -72,16 +72,6 @@ void co_region_ask_anew(struct co_shard *sh, struct co_job *j)
 	co_region_begin(sh, j);
 }
 
-/* A damaged copy stays: its disk may read it again. */
-static bool gets_placeholder(const struct co_shard *sh, struct co_job *j, uint8_t slot)
-{
-	if (j->list[slot][j->block].ver == j->want[j->block] || !XBD_RULE(C15_PLACEHOLDER))
-		return false;
-	if (!sh->replica[slot].identity.takes_placeholders)
-		j->too_old |= bit8(slot);
-	return !(j->too_old >> slot & 1);
-}
-
 /* Next replica that has something else in block b, which becomes j->block; NONE = all equal. */
 static uint8_t next_target(struct co_shard *sh, struct co_job *j, unsigned b)
 {
@@ -97,7 +87,8 @@ static uint8_t next_target(struct co_shard *sh, struct co_job *j, unsigned b)
 		}
 		if (held > j->want[b] && !XBD_RULE(A4_LOWER))
 			continue;
-		if (j->lost >> b & 1 && !gets_placeholder(sh, j, (uint8_t)i))
+		/* Of a lost block, a damaged copy stays: its disk may read it again. */
+		if (j->lost >> b & 1 && (held == j->want[b] || !XBD_RULE(C15_PLACEHOLDER)))
 			continue;
 		return (uint8_t)i;
 	}
@@ -235,7 +226,7 @@ static struct co_run_plan plan_run(struct co_shard *sh, struct co_job *j, uint8_
 			plan.source =
 				plan.flags ? XBD_SLOT_NONE : choose_source(sh, j, copies, target);
 			plan.final = final;
-			if (co_run_has_ranges(sh, target, plan.flags))
+			if (plan.flags & XBD_F_ZERO)
 				room = XBD_OP_BLOCKS;
 		} else if (find_flags(j, copies) != plan.flags ||
 			   (!plan.flags && (!(copies >> plan.source & 1) || final != plan.final))) {

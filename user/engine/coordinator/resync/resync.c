@@ -45,11 +45,11 @@ static bool free_job(struct co_shard *sh, struct co_job *j)
 static void end_job(struct co_shard *sh, struct co_job *j)
 {
 	struct co_resync *rs = &sh->resync;
-	uint8_t done = (j->fix & (uint8_t)~j->too_old) | j->former;
+	uint8_t done = j->fix | j->former;
 	bool marked = free_job(sh, j);
 
 	co_pace_end(sh->co, j);
-	if (j->again || marked || (j->too_old && !done)) {
+	if (j->again || marked) {
 		co_repairs_look_at(sh, sh->co->now + PAUSE_NS);
 		return;
 	}

@@ -32,8 +32,8 @@ uint64_t co_route_window_bytes(const struct co_shard *sh, uint8_t target)
 	return route_to(sh, target)->congestion.window;
 }
 
-/* In flight whatever the controller says: about 2 MB/s. Older nodes do not report the time that
- * their disks take, and it looks like a queue. */
+/* In flight whatever the controller says: about 2 MB/s. A slow disk looks like a queue
+ * (XBD_HELD_MAX_US). */
 static uint64_t floor_bytes(const struct co_route *p)
 {
 	return min_u64(p->latency_ns / FLOOR_NS, FLOOR_BLOCKS) * XBD_BLOCK_SIZE;
@@ -105,8 +105,7 @@ static bool find_route(const struct co_shard *sh, uint8_t source, uint8_t target
 	const struct co_replica *from = &sh->replica[source], *to = &sh->replica[target];
 	const struct co *co = sh->co;
 
-	return from->identity.copies && to->identity.copies && co->effects.locate &&
-	       co->effects.locate(co->ctx, from->node, to->node, route);
+	return co->effects.locate && co->effects.locate(co->ctx, from->node, to->node, route);
 }
 
 uint8_t co_route_best_sources(const struct co_shard *sh, uint8_t sources, uint8_t target,

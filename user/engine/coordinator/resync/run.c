@@ -59,16 +59,16 @@ static struct xbd_send make_message(const struct co_shard *sh, const struct co_r
 }
 
 /* Will the next block follow? The target then writes both together. */
-static bool has_more(const struct co_shard *sh, const struct co_repair_run *run, unsigned b)
+static bool has_more(const struct co_repair_run *run, unsigned b)
 {
-	return sh->replica[run->target].identity.copies && (run->has_buffer >> b & 2);
+	return run->has_buffer >> b & 2;
 }
 
 static void send_repair(struct co_shard *sh, const struct co_repair_run *run, unsigned b)
 {
 	struct xbd_send s = make_message(sh, run, XBD_T_REPAIR, b);
 
-	s.flags = run->flags | (has_more(sh, run, b) ? XBD_F_MORE : 0);
+	s.flags = run->flags | (has_more(run, b) ? XBD_F_MORE : 0);
 	s.ver2 = run->job->list[run->target][b].ver;
 	s.commit = run->job->want[b];
 	if (!run->flags) {
@@ -160,7 +160,7 @@ static void send_pending(struct co_shard *sh, struct co_repair_run *run)
 		send_copy(sh, run);
 		return;
 	}
-	if (co_run_has_ranges(sh, run->target, run->flags)) {
+	if (run->flags & XBD_F_ZERO) {
 		send_ranges(sh, run);
 		return;
 	}

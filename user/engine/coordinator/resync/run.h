@@ -42,10 +42,4 @@ static inline uint64_t co_run_unread(const struct co_repair_run *run)
 	return run->flags ? 0 : run->pending & ~run->buffered;
 }
 
-/* Does one REPAIR with these flags carry several blocks to the target? */
-static inline bool co_run_has_ranges(const struct co_shard *sh, uint8_t target, uint8_t flags)
-{
-	return flags & XBD_F_ZERO && sh->replica[target].identity.takes_ranges;
-}
-
 #endif

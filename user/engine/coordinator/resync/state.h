@@ -36,7 +36,6 @@ struct co_job {
 	uint8_t fix;	   /* slots to make equal */
 	uint8_t damaged;   /* further slots, of which only the damaged blocks are repaired */
 	uint8_t former;	   /* slots that have left, and are only searched for good copies */
-	uint8_t too_old;   /* of `fix`: they need a placeholder and take none, so they stay dirty */
 	uint8_t block;	   /* index of the block that version.c looks at */
 	uint32_t nruns;
 	uint64_t ready;			    /* blocks that have their `want` and wait for a run */

@@ -14,9 +14,8 @@ struct co_sighting {
 	uint64_t poked_at;  /* it was first told to pass on that clients wait */
 	uint64_t quiet_ns;  /* it had not heard the owner for that long */
 	uint32_t promised;
-	bool may_rest;	/* the owner may be silent because it rests */
-	bool relays;	/* it knows WANT */
-	bool has_state; /* it answers STATE */
+	bool may_rest; /* the owner may be silent because it rests */
+	bool relays;   /* it is sent WANT */
 };
 
 /* Owner: standby/watch.c */

@@ -199,7 +199,7 @@ static void ask_store(struct co *co, uint8_t slot)
 			     .stamp = co->now & XBD_STAMP_MASK};
 
 	co_send_probe(co->shards, co->shards->replica[slot].node);
-	if (s->has_state && is_fresh(co, s) && needs_record(co)) {
+	if (is_fresh(co, s) && needs_record(co)) {
 		m.type = XBD_T_STATE;
 		co->effects.send(co->ctx, node, &m);
 	}
@@ -230,6 +230,15 @@ static void note_epoch(struct co *co, uint32_t promised)
 	}
 }
 
+bool co_watch_ignores(const struct co *co, const struct xbd_msg *m)
+{
+	struct xbd_info info;
+
+	XBD_ASSERT(m->h.type == XBD_T_INFO_R);
+	memcpy(&info, m->body, sizeof(info));
+	return co_watches(co) && xbd_info_is_too_old(&info);
+}
+
 void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m)
 {
 	uint64_t age_ns = (co->now - m->h.stamp) & XBD_STAMP_MASK;
@@ -253,9 +262,8 @@ void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m)
 	s->promised = info.promised;
 	s->quiet_ns = info.quiet_ms * NS_MS;
 	s->may_rest = info.flags & XBD_INFO_OWNED || unheard;
-	s->has_state = info.flags & XBD_INFO_STATES;
 	/* Clients that wait count for more than an idle owner that no node can wake. */
-	s->relays = info.flags & XBD_INFO_RELAYS && (!unheard || co->standby.cfg.follows_clients);
+	s->relays = !unheard || co->standby.cfg.follows_clients;
 	s->closed_at = !(info.flags & XBD_INFO_CLOSED) ? 0 : s->closed_at ? s->closed_at : co->now;
 }
 

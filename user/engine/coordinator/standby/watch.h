@@ -11,6 +11,8 @@ static inline bool co_watches(const struct co *co)
 	return co->standby.on && !co->standby.taking;
 }
 
+/* An old node gives a standby no promise by which to refuse it, so its INFO_R must not count. */
+bool co_watch_ignores(const struct co *co, const struct xbd_msg *m);
 /* INFO_R of the store in a slot of the first shard. */
 void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m);
 /* STALE while it takes the volume. False = it does not, and the usual rules hold. */

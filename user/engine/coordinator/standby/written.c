@@ -13,9 +13,9 @@ static uint64_t last_own_version(const struct co_shard *sh)
 	return XBD_VER(sh->co->standby.cfg.epochs[sh->index], XBD_SEQ_MAX);
 }
 
-static void query_store(struct co_shard *sh, uint8_t slot, uint8_t type)
+static void query_store(struct co_shard *sh, uint8_t slot)
 {
-	const struct xbd_send s = {.type = type,
+	const struct xbd_send s = {.type = XBD_T_INFO,
 				   .sender = XBD_SLOT_NONE,
 				   .shard = sh->id,
 				   .ver = last_own_version(sh),
@@ -33,7 +33,7 @@ static bool query_shard(struct co_shard *sh, uint64_t nodes, uint8_t skipped)
 	FOR_SLOTS (sh, i) {
 		if (skipped >> i & 1 || !(nodes >> sh->replica[i].node & 1))
 			continue;
-		query_store(sh, i, XBD_T_INFO);
+		query_store(sh, i);
 		sent = true;
 	}
 	return sent;
@@ -56,41 +56,16 @@ void co_written_query(struct co *co, uint64_t nodes)
 	}
 }
 
-/* For older nodes. Without a book, only the writes of clients advance a commit point. */
-static bool has_newer_commit_point(const struct co_shard *sh, const struct xbd_msg *m)
-{
-	struct xbd_state st;
-
-	if (XBD_STATUS(m->h.stamp) != XBD_S_OK || m->h.block != sh->id)
-		return false;
-	memcpy(&st, m->body, sizeof(st));
-	if (st.rec.marks & XBD_MARK_BOOK || !uuid_equal(&st.rec.volume, &sh->catalogue.volume))
-		return false;
-	for (unsigned i = 0; i < st.nhist && i < XBD_HISTORY_MAX; i++)
-		if (st.hist[i].comp > m->h.ver && XBD_VER_SEQ(st.hist[i].comp))
-			return true;
-	return st.comp > m->h.ver && XBD_VER_SEQ(st.comp);
-}
-
 bool co_written_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct co_standby *w = &sh->co->standby;
 	struct xbd_info info;
 
-	if (sh->index >= w->cfg.nepochs || m->h.ver != last_own_version(sh))
+	if (m->h.type != XBD_T_INFO_R || sh->index >= w->cfg.nepochs ||
+	    m->h.ver != last_own_version(sh))
 		return false;
-	if (m->h.type == XBD_T_STATE_R) {
-		w->overwritten |= has_newer_commit_point(sh, m);
-	} else if (m->h.type == XBD_T_INFO_R) {
-		memcpy(&info, m->body, sizeof(info));
-		if (!(info.flags & XBD_INFO_CHECKED) && info.flags & XBD_INFO_STATES) {
-			query_store(sh, slot, XBD_T_STATE);
-			return true;
-		}
-		w->overwritten |= (info.flags & XBD_INFO_WRITTEN) != 0;
-	} else {
-		return false;
-	}
+	memcpy(&info, m->body, sizeof(info));
+	w->overwritten |= (info.flags & XBD_INFO_WRITTEN) != 0;
 	sh->checked |= bit8(slot);
 	return true;
 }

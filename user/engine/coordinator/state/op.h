@@ -40,8 +40,7 @@ struct co_op_write {
 	uint8_t begun;	  /* count in co_flow.wire_bytes. flow.c */
 	uint8_t resent;	  /* have reported missing blocks. flow.c */
 	uint8_t touched;  /* were sent at least a part of it */
-	uint8_t bodyless; /* get only a header: all for a TRIM or ZERO, some for a WRITE of zeroes
-			   */
+	bool is_bodyless; /* only a header is sent: a TRIM, a ZERO or a WRITE of zeroes */
 	uint16_t counted; /* acknowledgements already taken from the table. ackagg.c */
 	struct xbd_ackagg_op *aggregate; /* NULL = not in the table. ackagg.c */
 	uint64_t issued_at;

@@ -71,7 +71,6 @@ struct co_relay_switch {
 struct co_relay {
 	struct xbd_endpoint address[CO_NODES_MAX]; /* port 0: its writes go directly */
 	uint32_t generation;			   /* of the addresses */
-	uint64_t heads;				   /* nodes (bits) that can forward */
 };
 
 /* Which addresses the replicas of a shard have confirmed. */

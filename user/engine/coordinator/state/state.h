@@ -75,10 +75,8 @@ struct co_identity {
 	struct xbd_uuid alias;	   /* an old copy gets it by JOIN */
 	uint32_t ancestor;	   /* last epoch that it has in common with the voters */
 	bool foreign;		   /* its UUID is not the record's for this slot */
-	bool copies;		   /* it can be the source or target of a COPY */
 	bool has_replied;	   /* to PROMISE, maybe with a refusal */
-	bool knows_books, takes_placeholders, takes_ranges, allocates;
-	bool too_old;  /* its promise was ignored, because it does not */
+	bool too_old;  /* its promise was ignored, because it lacks XBD_PROMISED_FEATURES */
 	bool old_copy; /* of itself: counts nowhere (recovery/starts.c) */
 	bool salvaged; /* damaged, and accepted as a last copy (recovery/members.c) */
 };
@@ -344,8 +342,6 @@ struct co_rest {
 
 /* Leases that leave for one node together. Owner: liveness/batch.c */
 struct co_batch {
-	bool takes_lists, knows_rest;
-	uint64_t asked_at; /* a list was sent then, and nothing has come since; 0 = no */
 	struct xbd_send first;
 	struct lease_list list;
 };

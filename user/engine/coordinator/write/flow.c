@@ -65,7 +65,7 @@ static inline void stop_waiting(struct co_op *op, uint8_t slot)
 
 void co_flow_add(struct co_op *op, uint8_t slots, bool together)
 {
-	uint32_t unsent = op->write.bodyless & slots ? 0 : co_op_all_blocks(op);
+	uint32_t unsent = op->write.is_bodyless ? 0 : co_op_all_blocks(op);
 	struct co_shard *sh = op->sh;
 
 	FOR_BITS (i, slots) {

@@ -17,13 +17,6 @@ void co_set_node_address(struct co *co, uint32_t node, const struct xbd_endpoint
 	co->relay.generation++;
 }
 
-void co_relay_peers_note_lease(struct co *co, uint32_t node, const struct xbd_hdr *leased)
-{
-	co->relay.heads &= ~(1ull << node);
-	if (leased->commit & XBD_FORWARDS)
-		co->relay.heads |= 1ull << node;
-}
-
 /* Confirmations count for one epoch, one set of nodes and one set of addresses. */
 static void forget_outdated(struct co_shard *sh)
 {
@@ -73,8 +66,6 @@ uint8_t co_relay_peers_announce(struct co_shard *sh, uint8_t slots)
 	if (co->now < p->ask_at)
 		return remote;
 	FOR_BITS (head, remote) {
-		if (!(co->relay.heads >> sh->replica[head].node & 1))
-			continue;
 		FOR_BITS (target, remote & ~p->known[head] & ~bit8(head)) {
 			send_peer(sh, head, target);
 			sent = true;

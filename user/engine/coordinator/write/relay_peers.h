@@ -10,7 +10,5 @@ uint8_t co_relay_peers_announce(struct co_shard *sh, uint8_t slots);
 /* After that: the slots whose current addresses the head has confirmed in this epoch. */
 uint8_t co_relay_peers_known(const struct co_shard *sh, uint8_t head);
 void co_relay_peers_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
-/* LEASED says whether the node can be a head. */
-void co_relay_peers_note_lease(struct co *co, uint32_t node, const struct xbd_hdr *leased);
 
 #endif

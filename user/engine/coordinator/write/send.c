@@ -7,21 +7,14 @@
 #include "engine/coordinator/write/flow.h"
 #include "engine/coordinator/write/relay.h"
 
-/* An allocation names its receiver: an older store would take it for a ZERO. */
 static void send_bodyless(struct co_op *op, uint8_t slots, struct xbd_send *s)
 {
-	XBD_ASSERT(!(slots & ~op->write.bodyless));
 	s->flags |= op->kind == CO_TRIM ? XBD_F_TRIM : XBD_F_ZERO;
-	if (op->kind != CO_WRITE) {
-		co_send_to(op->sh, slots, s);
-		return;
+	if (op->kind == CO_WRITE) {
+		XBD_ASSERT(op->req->is_zeroes && op->req->len == co_op_bytes(op));
+		s->commit = XBD_WRITE_ALLOCATES;
 	}
-	XBD_ASSERT(op->req->is_zeroes);
-	s->commit = XBD_WRITE_ALLOCATES;
-	FOR_BITS (i, slots) {
-		s->sender = (uint8_t)i;
-		co_send_to(op->sh, bit8(i), s);
-	}
+	co_send_to(op->sh, slots, s);
 }
 
 static void send_write(struct co_op *op, uint8_t slots, uint8_t flags, uint32_t blocks)
@@ -38,7 +31,7 @@ static void send_write(struct co_op *op, uint8_t slots, uint8_t flags, uint32_t 
 		.stamp = op->sh->co->now & XBD_STAMP_MASK,
 	};
 
-	if (op->write.bodyless & slots) {
+	if (op->write.is_bodyless) {
 		send_bodyless(op, slots, &s);
 		return;
 	}
@@ -104,8 +97,6 @@ void co_send_also(struct co_op *op, uint8_t slot)
 		w->sent |= bit;
 		w->acked &= (uint8_t)~bit;
 		w->lagged &= (uint8_t)~bit;
-		if (op->kind == CO_WRITE && !op->sh->replica[slot].identity.allocates)
-			w->bodyless &= (uint8_t)~bit; /* another store has taken the slot */
 		co_flow_add(op, bit, false);
 	}
 	w->tries[slot] = 0;

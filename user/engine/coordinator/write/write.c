@@ -43,20 +43,6 @@ static void choose_replicas(struct co_op *op)
 	}
 }
 
-/* One transmission serves all replicas, so one that needs the zeroes makes all get them. */
-static void choose_bodyless(struct co_op *op)
-{
-	uint8_t able = 0;
-
-	XBD_ASSERT(op->req->len == co_op_bytes(op));
-	FOR_BITS (i, co_slots_usable(op->sh))
-		if (op->sh->replica[i].identity.allocates)
-			able |= bit8(i);
-	if (op->write.sent & ~able || (op->req->is_encrypted && XBD_RULE(Z1_PLAIN)))
-		able = 0;
-	op->write.bodyless = able;
-}
-
 static void send_to_replicas(struct co_op *op)
 {
 	co_ackagg_open(op); /* before anybody can answer */
@@ -81,7 +67,6 @@ static void leave_out_late(struct co_op *op)
 static void clear_acks(struct co_op_write *w)
 {
 	w->sent = w->acked = w->voted = w->lagged = w->waiting = w->touched = w->resent = 0;
-	w->bodyless = 0;
 	w->relay = (struct co_op_relay){0};
 	memset(w->tries, 0, sizeof(w->tries));
 }
@@ -112,14 +97,13 @@ void co_write_issue(struct co_op *op)
 		for (uint32_t i = 0; i < op->count; i++)
 			op->write.crc[i] = crc32c_block(sh->id, op->block + i, op->version,
 							op->req->buf + (size_t)i * XBD_BLOCK_SIZE);
-	} else {
-		op->write.bodyless = UINT8_MAX;
 	}
+	op->write.is_bodyless =
+		op->kind != CO_WRITE ||
+		(op->req->is_zeroes && !(op->req->is_encrypted && XBD_RULE(Z1_PLAIN)));
 	co_content_note_sent(op);
 	co_space_use(op);
 	choose_replicas(op);
-	if (op->req->is_zeroes)
-		choose_bodyless(op);
 	send_to_replicas(op);
 	sh->writes.timers_at =
 		min_u64(sh->writes.timers_at, op->write.issued_at + sh->co->rto_min_ns);

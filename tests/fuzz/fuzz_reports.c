@@ -36,7 +36,7 @@ static void change_roster(json_t *roster)
 
 	roster_location(roster, host, location);
 	free(record_move_addresses(host, "10.0.0.9:7117,10.0.0.1"));
-	(void)record_follow_standbys(roster, host, (struct standby_wish){true}, &standbys);
+	(void)record_follow_standbys(roster, host, true, &standbys);
 	(void)record_label_node(roster, host, &node);
 	record_claim_nodes(roster, host, &node, 1);
 	record_note_labels(host);

@@ -132,7 +132,7 @@ void found_cluster(uint64_t seed, unsigned n)
 						       "storage", "can_vote", true));
 	}
 	storage_add_volumes(roster);
-	if (seed % 3 == 2)
+	if (seed % 2) /* the roster of an older founder lacks it */
 		SET_FIELDS(roster, "{s:b}", "service", true);
 	e = etcd_found(world.host, "seat-0", HOST_URL(json_array_get(hosts, 0), PORT_PEER));
 	SET_FIELDS(json_array_get(hosts, 0), "{s:s, s:s, s:b}", "seat", "seat-0", "etcd", "1",
@@ -146,6 +146,9 @@ void found_cluster(uint64_t seed, unsigned n)
 	}
 	enter(NULL);
 	storage_found();
+	FOR_MACHINES (h)
+		if (seed % 3 == 1 || (seed % 3 == 2 && h == world.host))
+			storage_mask_service(h);
 }
 
 /* --- commands --- */

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Nodes, volumes and standbys: their records and daemons, and what operators do with them. */
+#include <unistd.h>
+
 #include "control/commit/commit.h"
 #include "control/query/daemons.h"
 #include "ops/members/chores.h"
 #include "control/query/service.h"
 #include "ops/members/standbys.h"
 #include "ops/node/node.h"
+#include "ops/unit.h"
 #include "sys/config/paths.h"
 #include "tests/control/seam/replace.h"
 #include "world.h"
@@ -114,6 +117,16 @@ void storage_found(void)
 	}
 }
 
+void storage_mask_service(struct sim_host *h)
+{
+	struct sim_host *before = enter(h);
+
+	XBD_ASSERT(!path_make_dir(UNITS_DIR) && !symlink("/dev/null", UNITS_DIR "/" SERVICE_UNIT));
+	h->is_masked = true;
+	h->standbys_running = h->standbys_enabled = h->standbys_named;
+	enter(before);
+}
+
 void storage_add_volumes(json_t *roster)
 {
 	for (uint8_t i = 0; i < VOLUMES; i++) {
@@ -143,15 +156,15 @@ const char *storage_find_fault(const json_t *roster)
 	}
 	FOR_MACHINES (h) {
 		const json_t *host = roster_find(roster, "key", h->key);
-		const bool has_service =
-			get_flag(roster, "service") && strcmp(get_text(host, "role"), "witness");
+		const bool has_service = !h->is_masked && strcmp(get_text(host, "role"), "witness");
 
 		if (json_object_get(host, "moves") || json_object_get(host, "former_name"))
 			return "a move or a rename does not end";
-		if (has_service && !h->has_service)
+		if (has_service &&
+		    !(h == world.newcomer ? newcomer_runs(SERVICE_UNIT) : h->has_service))
 			return "a host lacks the export service";
-		if (has_all_names && h->standbys_enabled != (has_service ? 0 : h->standbys_named))
-			return "a host has the wrong standbys";
+		if (h->is_masked && h->has_service)
+			return "a host has the export service, although that is masked";
 	}
 	return NULL;
 }
@@ -164,18 +177,6 @@ static struct meta_volume *find_volume(const char *name)
 		if (!strcmp(v->name, name))
 			return v;
 	violation("there is no volume %s", name);
-}
-
-static void run_standby_unit(struct sim_host *h, const char *verb, unsigned bit)
-{
-	if (!strcmp(verb, "enable"))
-		h->standbys_enabled |= bit;
-	else if (!strcmp(verb, "disable"))
-		h->standbys_enabled &= ~bit;
-	else if (!strcmp(verb, "start"))
-		h->standbys_running |= bit;
-	else
-		violation("an agent runs \"systemctl %s\" on a standby", verb);
 }
 
 static int run_service_unit(struct sim_host *h, const char *verb)
@@ -200,9 +201,7 @@ int storage_run_unit(const char *verb, const char *unit)
 	if (!strcmp(verb, "is-enabled"))
 		return strncmp(unit, "xbdd@", strlen("xbdd@")) != 0;
 	trace("systemctl %s %s", verb, unit);
-	if (sscanf(unit, "xbd-standby@%20[^.]", name) == 1)
-		run_standby_unit(world.current, verb, VOLUME_BIT(find_volume(name)));
-	else if (sscanf(unit, "xbdd@%20[^.]", name) == 1 && strstr(verb, "restart"))
+	if (sscanf(unit, "xbdd@%20[^.]", name) == 1 && strstr(verb, "restart"))
 		start_node(find_node(name));
 	else
 		violation("an agent runs \"systemctl %s %s\"", verb, unit);

@@ -47,8 +47,9 @@ struct sim_host {
 	enum link link;
 	struct data_dir seat[SEATS_MAX], *running;
 	unsigned nseats;
-	char listen_url[HOST_URL_MAX];				     /* of the running member */
-	bool has_service;					     /* its unit is enabled */
+	char listen_url[HOST_URL_MAX]; /* of the running member */
+	bool has_service;	       /* its unit is enabled */
+	bool is_masked; /* that unit: the operator has enabled standby units instead */
 	unsigned standbys_named, standbys_enabled, standbys_running; /* sets of VOLUME_BIT */
 	struct site site;
 	struct agent agent;
@@ -129,6 +130,7 @@ const char *find_fault(void);
 struct commit_entry;
 void storage_add_volumes(json_t *roster);
 void storage_found(void);
+void storage_mask_service(struct sim_host *h);
 void storage_boot(struct sim_host *h);
 int storage_run_unit(const char *verb, const char *unit);
 void storage_commit(const struct commit_entry *e);

@@ -73,7 +73,6 @@ bool command_has_changed(const struct cli *c)
 					      CMD_rebalance_cancel,
 					      CMD_receive,
 					      CMD_receive_abort,
-					      CMD_service_enable,
 					      CMD_site_add,
 					      CMD_snapshot_schedule,
 					      CMD_snapshot_unschedule,

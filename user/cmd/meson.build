@@ -25,7 +25,7 @@ foreach name : [
     'receive-offset', 'receive-abort', 'snapshot-unschedule',
     'mirror-add', 'mirror-list', 'mirror-sync', 'mirror-demote', 'mirror-promote', 'mirror-resync', 'mirror-remove',
     'mirror-leave', 'mirror-serve', 'site-add', 'site-list', 'site-remove',
-    'service-run', 'service-enable', 'worker-add', 'worker-remove', 'worker-list',
+    'service-run', 'worker-add', 'worker-remove', 'worker-list',
     'volume-publish', 'volume-unpublish', 'volume-probe', 'client-list', 'client-rekey', 'client-remove',
     'backup-add', 'backup-run', 'backup-list', 'backup-verify', 'backup-restore', 'backup-remove',
     'events', 'notify-test', 'notify-send',

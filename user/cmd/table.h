@@ -245,8 +245,6 @@ struct cmd_arg {
 	  OPTIONAL("VOLUME...", VOLUME))                                                           \
 	X(service_run, "service run", TEXT, NULL,                                                  \
 	  "offer all volumes on this host; xbd-volumes runs this")                                 \
-	X(service_enable, "service enable", JSON, NULL,                                            \
-	  "make the hosts of an upgraded cluster offer all volumes")                               \
 	X(worker_add, "worker add", JSON, opts_worker_add, "add volumes to a running export",      \
 	  ARG("VOLUME...", VOLUME))                                                                \
 	X(worker_remove, "worker remove", JSON, opts_worker_remove,                                \

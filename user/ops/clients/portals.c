@@ -123,8 +123,7 @@ int portals_prepare(struct cluster *cl, const struct meta_volume *v)
 	if (!chosen.n)
 		return cluster_fail(
 			cl, -EAGAIN,
-			"no host takes clients: check that xbd-volumes runs, and see its "
-			"log; an upgraded cluster needs \"xbd service enable\"");
+			"no host takes clients: check that xbd-volumes runs, and see its log");
 	return volume_set_standbys(cl, v->name, &chosen, &v->standbys);
 }
 

@@ -16,7 +16,6 @@
 #include "ops/members/plan.h"
 #include "ops/members/report.h"
 #include "ops/members/server.h"
-#include "ops/members/standbys.h"
 
 /* Daemons up to 0.1.4 look for the report there, until they are restarted. */
 #define OLDER_REPORT DAEMONS_RUN_DIR "/" AGENT_REPORT
@@ -215,7 +214,6 @@ static void pause_until_news(struct agent *a, int err)
 static int retire(struct site *s)
 {
 	cluster_note(&s->cl, "this host was removed from the cluster, or replaced: stopping");
-	standbys_drop(s);
 	(void)apply_removal(s);
 	(void)unlink(SITE_ETCD_ENV);
 	(void)unlink(OLDER_REPORT);

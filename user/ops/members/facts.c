@@ -84,18 +84,16 @@ static const char *skip_prefix(const char *text, const char *prefix)
 	return strncmp(text, prefix, strlen(prefix)) ? NULL : text + strlen(prefix);
 }
 
-/* A standby has the socket of an export while it owns its volume. units: NULL = list exports. */
-static json_t *tag_volumes(const json_t *sockets, const json_t *units)
+/* A standby has the socket of an export while it owns its volume. */
+static json_t *tag_volumes(const json_t *sockets, const char *prefix)
 {
 	char *tags = calloc(json_array_size(sockets) * VOLUME_TAG_LEN + 1, 1);
 	size_t len = 0;
 	json_t *text;
 
 	FOR_ITEMS (name, sockets) {
-		const char *volume = skip_prefix(json_string_value(name), "export-");
+		const char *volume = skip_prefix(json_string_value(name), prefix);
 
-		if (units && !(volume && json_object_get(units, volume)))
-			volume = skip_prefix(json_string_value(name), "standby-");
 		if (tags && volume) {
 			volume_tag(volume, tags + len);
 			len += VOLUME_TAG_LEN;
@@ -316,7 +314,7 @@ static json_t *tag_unserved(const json_t *status, const json_t *sockets)
 		    !roster_has_text(sockets, json_string_value(standby)))
 			json_array_append(missing, owner);
 	}
-	return tag_volumes(missing, NULL);
+	return tag_volumes(missing, "export-");
 }
 
 static void add_service(json_t *report, struct site *s, struct facts *f, const json_t *sockets)
@@ -335,10 +333,9 @@ static void add_service(json_t *report, struct site *s, struct facts *f, const j
 json_t *facts_collect(struct site *s, struct facts *f)
 {
 	json_auto_t *sockets = list_sockets(s->conf.run_dir);
-	json_auto_t *units = json_load_file(SITE_STANDBYS, 0, NULL) ?: json_object();
-	json_t *report =
-		json_pack("{s:s, s:o*, s:o*}", "version", XBD_VERSION_TEXT, "standbys",
-			  tag_volumes(sockets, units), "exports", tag_volumes(sockets, NULL));
+	json_t *report = json_pack("{s:s, s:o*, s:o*}", "version", XBD_VERSION_TEXT, "standbys",
+				   tag_volumes(sockets, "standby-"), "exports",
+				   tag_volumes(sockets, "export-"));
 
 	query_daemons(s, f, sockets);
 	json_object_update(report, f->daemons);

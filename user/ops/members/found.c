@@ -118,7 +118,7 @@ static int write_first_roster(struct site *s, const struct newcomer *n, const st
 			   "start", "new");
 	if (!roster || !pki_seal(host, ca_key))
 		return site_fail(s, -EIO, "libcrypto cannot make the certificates");
-	SET_FIELDS(roster, "{s:b}", "service", true);
+	SET_FIELDS(roster, "{s:b}", "service", true); /* for agents of 0.1.6 */
 	SET_FIELDS(host, "{s:s*, s:s*}", "rack", n->rack, "zone", n->zone);
 	if (n->adopts && (err = adopt_begin(s, n, roster)))
 		return err;

@@ -8,7 +8,6 @@
 #include "ops/members/members.h"
 #include "ops/members/prerequisites.h"
 #include "ops/members/server.h"
-#include "ops/members/standbys.h"
 #include "ops/node/key_rotation.h"
 
 #define CONNECT_MS 5000
@@ -182,7 +181,6 @@ static int install(struct site *s, const json_t *reply, bool is_member)
 	/* The roster from before an adoption has the same UUID, and may have a higher version. */
 	if (!err && stored && !roster_find(stored, "key", PKI_PUBLIC(s->key))) {
 		apply_key_to_daemons(s);
-		standbys_drop(s); /* the agent starts each only once, and they may be stopped */
 		(void)unlink(SITE_ROSTER);
 	}
 	return err ?: site_adopt(s, roster) ?: apply_files(s);

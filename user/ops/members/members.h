@@ -50,14 +50,9 @@ int members_invite(struct site *s, unsigned uses, unsigned valid_s, char text[TO
 int members_remove(struct site *s, const char *name, bool force);
 /* level: "mac", "aead" or NULL. force: without the hosts that do not respond. */
 int members_rotate(struct site *s, const char *level, bool force);
-/* Has the agents run the export service, and waits until those that respond do. */
-int members_enable_service(struct site *s);
 /* Fails unless all are hosts of the cluster. *has_all: the list was "all", and now has them. */
 int members_check_hosts(struct site *s, struct meta_standbys *hosts, bool *has_all);
-/*
- * Has the agents run the named standbys of a volume, and waits until they do. has_all: hosts that
- * join later are added.
- */
+/* Waits until the named standbys of a volume serve it. has_all: hosts that join later are added. */
 int members_start_standbys(struct site *s, const char *volume, bool has_all);
 /* Hosts that join later are no longer added to its list. */
 int members_fix_standbys(struct site *s, const char *volume);

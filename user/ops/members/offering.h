@@ -5,7 +5,7 @@
 
 #include "ops/members/site.h"
 
-/* By the roster, unless the operator has masked the unit. */
+/* Unless this host is a witness, or the operator has masked the unit. */
 bool offering_is_expected(const struct site *s);
 /* It is expected, and does not listen. Never waits for it. */
 bool offering_is_awaited(const struct site *s);

@@ -38,7 +38,7 @@ static int rename_host(json_t *roster, json_t *host, const char *name, char *why
 	if (!other && GUARD(ONE_FORMER_NAME, *get_text(host, "former_name")))
 		return text_why(why, why_size, -EAGAIN,
 				"lists of standbys still have this host's former name %s: start "
-				"its agent, or restart its exports of an older version",
+				"its agent",
 				get_text(host, "former_name"));
 	if (get_number(roster, "phase") || get_flag(host, "leaving"))
 		return text_why(why, why_size, -EAGAIN,
@@ -188,7 +188,7 @@ static void add_standby(struct meta_standbys *list, const char *name)
 	}
 }
 
-bool record_follow_standbys(const json_t *roster, const json_t *host, struct standby_wish wish,
+bool record_follow_standbys(const json_t *roster, const json_t *host, bool has_all,
 			    struct meta_standbys *list)
 {
 	const char *name = get_text(host, "name"), *former = get_text(host, "former_name");
@@ -197,16 +197,11 @@ bool record_follow_standbys(const json_t *roster, const json_t *host, struct sta
 
 	for (uint32_t i = 0; i < list->n; i++) {
 		const char *listed = list->host[i];
-		bool is_former = !strcmp(listed, former);
 
-		if (was_shut_out(roster, listed) && !find_named(roster, listed))
-			continue;
-		if (!is_former || wish.keeps_former)
-			add_standby(&out, listed);
-		if (is_former && out.n + list->n - i <= META_STANDBYS_MAX)
-			add_standby(&out, name);
+		if (!was_shut_out(roster, listed) || find_named(roster, listed))
+			add_standby(&out, strcmp(listed, former) ? listed : name);
 	}
-	if (wish.has_all && strcmp(get_text(host, "role"), role_names[ROLE_WITNESS]) &&
+	if (has_all && strcmp(get_text(host, "role"), role_names[ROLE_WITNESS]) &&
 	    !get_flag(host, "leaving"))
 		add_standby(&out, name);
 	differs = out.n != list->n;

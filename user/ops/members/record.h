@@ -30,13 +30,11 @@ void record_note_labels(json_t *host);
 /* A new text with the host's moved addresses replaced, or NULL if it has none of them. */
 char *record_move_addresses(const json_t *host, const char *text);
 
-struct standby_wish {
-	bool has_all;	   /* the volume is to have every host that can serve it */
-	bool keeps_former; /* a daemon of this host knows only its former name */
-};
-
-/* The changes of a volume's list that are up to this host. True if there are any. */
-bool record_follow_standbys(const json_t *roster, const json_t *host, struct standby_wish wish,
+/*
+ * The changes of a volume's list that are up to this host. True if there are any. has_all: the
+ * volume is to have every host that can serve it.
+ */
+bool record_follow_standbys(const json_t *roster, const json_t *host, bool has_all,
 			    struct meta_standbys *list);
 
 #endif

@@ -45,7 +45,7 @@ static int reply_status(struct caller *c, json_t *reply)
 		return 0;
 	}
 	json_object_update(reply, report);
-	SET_FIELDS(reply, "{s:b}", "awaits_service", offering_is_awaited(s));
+	SET_FIELDS(reply, "{s:b}", "awaits_service", offering_is_awaited(s)); /* for 0.1.6 */
 	SET_FIELDS(reply, "{s:b, s:I}", "alive",
 		   report && clock_now_ms() / 1000 - get_number(report, "uptime") <
 				     SERVER_REPORT_AGE_S,

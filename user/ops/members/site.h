@@ -18,7 +18,6 @@
 #define SITE_CA	      CONF_CLUSTER_DIR "/ca.pem"
 #define SITE_CA_KEY   CONF_CLUSTER_DIR "/ca-key.pem"
 #define SITE_ETCD_ENV CONF_CLUSTER_DIR "/etcd.env"
-#define SITE_STANDBYS CONF_CLUSTER_DIR "/standbys.json"
 #define SITE_ETCD_DIR "/var/lib/xbd-etcd"
 #define SITE_ETCD_CA  "/run/xbd-etcd/ca.pem" /* what the running etcd trusts */
 #define SITE_SEAT     "seat-" /* start of the name of a seat, which is its directory */

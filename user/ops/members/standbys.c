@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/members/standbys.h"
 
-#include <unistd.h>
-
 #include "control/commit/commit.h"
 #include "control/query/daemons.h"
 #include "control/query/service.h"
@@ -11,133 +9,34 @@
 #include "ops/members/offering.h"
 #include "ops/unit.h"
 
-#define START_MS     120000u
-#define PAUSE_MS     500u
-#define FOLLOWS_NAME "0.1.4" /* the first version whose exports read export.host again */
+#define START_MS 120000u
+#define PAUSE_MS 500u
 
 /* --- the agent --- */
 
-static int run_standby_unit(struct site *s, const char *verb, const char *volume)
-{
-	char unit[XBD_NAME_MAX + 32];
-
-	snprintf(unit, sizeof(unit), "xbd-standby@%s.service", volume);
-	if (SYSTEMCTL(s, "--no-block", verb, unit))
-		return site_fail(s, -EIO, "cannot %s %s", verb, unit);
-	return 0;
-}
-
-/* The standby unit would stop an export's unit, and cannot start beside any other export. */
-static bool is_served_otherwise(struct site *s, const char *volume)
+bool standbys_is_served(struct site *s, const char *volume)
 {
 	json_auto_t *export = json_sprintf("xbd-export@%s.service", volume);
 	json_auto_t *standby = json_sprintf("xbd-standby@%s.service", volume);
-	struct reports daemons;
-	bool runs = false;
+	AUTO(reports) daemons = {0};
 
+	if (offering_is_expected(s) && service_offers(&s->cl, volume))
+		return true;
 	(void)daemons_query(&daemons, s->conf.run_dir, volume, "status");
 	FOR_EACH (d, daemons)
-		runs |= strcmp(d->kind, "node") && d->err != -ECONNREFUSED;
-	reports_free(&daemons);
-	return runs ? SYSTEMCTL(s, "is-active", json_string_value(standby))
-		    : !SYSTEMCTL(s, "is-enabled", json_string_value(export));
-}
-
-bool standbys_is_served(struct site *s, const char *volume)
-{
-	json_auto_t *unit = json_sprintf("xbd-standby@%s.service", volume);
-
-	return (offering_is_expected(s) && service_offers(&s->cl, volume)) ||
-	       !SYSTEMCTL(s, "is-active", json_string_value(unit)) ||
-	       is_served_otherwise(s, volume);
-}
-
-/* The export service knows nothing of what "systemctl edit" has added. */
-static bool needs_unit(const struct site *s, const char *volume)
-{
-	json_auto_t *own = json_sprintf(UNITS_DIR "/xbd-standby@%s.service.d", volume);
-
-	return !offering_is_expected(s) || !access(json_string_value(own), F_OK) ||
-	       !access(UNITS_DIR "/xbd-standby@.service.d", F_OK);
-}
-
-static bool is_unused(struct site *s, const char *volume)
-{
-	json_auto_t *status = NULL;
-
-	if (daemon_call(&s->cl, "standby", volume, "status", &status))
-		(void)daemon_call(&s->cl, "export", volume, "status", &status);
-	return json_object_get(status, "clients") && !get_number(status, "clients");
-}
-
-static int disable_unit(struct site *s, const char *volume)
-{
-	int err = run_standby_unit(s, "disable", volume);
-
-	if (err || needs_unit(s, volume) || !is_unused(s, volume))
-		return err;
-	return run_standby_unit(s, "stop", volume);
-}
-
-/*
- * `wanted` and the file map names of volumes to UUIDs. A unit is started once, so an operator can
- * stop it. It is stopped here only to make way for the export service, and if it has no clients.
- */
-static int apply_standbys(struct site *s, json_t *wanted)
-{
-	json_auto_t *enabled = json_load_file(SITE_STANDBYS, 0, NULL) ?: json_object();
-	AUTO_TEXT *text = NULL;
-	void *next;
-	const char *name;
-	json_t *uuid;
-	int err = 0;
-
-	json_object_foreach(enabled, name, uuid)
-	{
-		if (!err && !json_object_get(wanted, name))
-			err = disable_unit(s, name);
-	}
-	json_object_foreach_safe(wanted, next, name, uuid)
-	{
-		if (err || json_equal(json_object_get(enabled, name), uuid))
-			continue;
-		if (is_served_otherwise(s, name))
-			json_object_del(wanted, name);
-		else
-			err = run_standby_unit(s, "enable", name)
-				      ?: run_standby_unit(s, "start", name);
-	}
-	text = json_dumps(wanted, JSON_INDENT(1));
-	return err || json_equal(enabled, wanted) ? err
-						  : site_write(s, SITE_STANDBYS, text, SITE_PUBLIC);
-}
-
-static bool runs_older_export(struct site *s, const char *volume)
-{
-	struct reports daemons;
-	bool found = false;
-
-	(void)daemons_query(&daemons, s->conf.run_dir, volume, "status");
-	FOR_EACH (d, daemons)
-		found |= strcmp(d->kind, "node") &&
-			 (d->status ? strverscmp(d->status->version, FOLLOWS_NAME) < 0
-				    : d->err != -ECONNREFUSED);
-	reports_free(&daemons);
-	return found;
+		if (strcmp(d->kind, "node") && d->err != -ECONNREFUSED)
+			return true;
+	return !SYSTEMCTL(s, "is-active", json_string_value(standby)) ||
+	       !SYSTEMCTL(s, "is-enabled", json_string_value(export));
 }
 
 static int edit_list(struct commit *c, struct meta_volume *v, void *site)
 {
 	struct site *s = site;
-	const struct standby_wish wish = {
-		.has_all = roster_has_text(json_object_get(s->roster, "standbys_everywhere"),
-					   UUID_TEXT(&v->uuid)),
-		.keeps_former =
-			meta_standby_find(&v->standbys, get_text(s->self, "former_name")) >= 0 &&
-			runs_older_export(s, v->name),
-	};
+	const bool has_all = roster_has_text(json_object_get(s->roster, "standbys_everywhere"),
+					     UUID_TEXT(&v->uuid));
 
-	if (!meta_is_hidden(v) && record_follow_standbys(s->roster, s->self, wish, &v->standbys))
+	if (!meta_is_hidden(v) && record_follow_standbys(s->roster, s->self, has_all, &v->standbys))
 		commit_put_volume(c, v);
 	return 0;
 }
@@ -163,7 +62,6 @@ static int note_name(struct site *s, json_t *roster, void *naming)
 int standbys_follow(struct site *s, struct meta_volumes *all)
 {
 	const struct commit base = {.cl = &s->cl};
-	json_auto_t *wanted = json_object();
 	struct naming naming = {0};
 	int err = 0;
 
@@ -178,30 +76,17 @@ int standbys_follow(struct site *s, struct meta_volumes *all)
 			continue;
 		naming.has_former |=
 			meta_standby_find(&v->standbys, get_text(s->self, "former_name")) >= 0;
-		if (roster_has_text(json_object_get(s->roster, "standbys"), UUID_TEXT(&v->uuid)) &&
-		    meta_standby_find(&v->standbys, naming.name) >= 0 && needs_unit(s, v->name))
-			SET_FIELDS(wanted, "{s:s}", v->name, UUID_TEXT(&v->uuid));
 	}
-	err = err ?: offering_follow(s);
-	return err ?: apply_standbys(s, wanted) ?: site_edit_if_needed(s, note_name, &naming);
-}
-
-void standbys_drop(struct site *s)
-{
-	json_auto_t *none = json_object();
-
-	(void)apply_standbys(s, none);
+	return err ?: offering_follow(s) ?: site_edit_if_needed(s, note_name, &naming);
 }
 
 /* --- commands --- */
 
 static void list_all_hosts(const struct site *s, struct meta_standbys *hosts)
 {
-	const struct standby_wish wish = {.has_all = true};
-
 	hosts->n = 0;
 	FOR_HOSTS (h, s->roster)
-		(void)record_follow_standbys(s->roster, h, wish, hosts);
+		(void)record_follow_standbys(s->roster, h, true, hosts);
 }
 
 int members_check_hosts(struct site *s, struct meta_standbys *hosts, bool *has_all)
@@ -249,7 +134,7 @@ static int mark_volume(struct site *s, json_t *roster, void *marking)
 	AUTO(meta_volumes) all = {0};
 	int err = cluster_list_volumes(&s->cl, &all);
 
-	mark_in(roster, "standbys", &all, m->volume, true, m->is_started);
+	mark_in(roster, "standbys", &all, m->volume, true, m->is_started); /* for agents of 0.1.6 */
 	mark_in(roster, "standbys_everywhere", &all, m->volume, false, m->has_all);
 	return err ?: !json_equal(roster, s->roster);
 }
@@ -279,8 +164,8 @@ static int check_standbys(struct site *s, const struct meta_volume *v)
 			return site_fail(
 				s, -EAGAIN,
 				"the volume exists, but its standby on %s has not started: "
-				"see \"journalctl -u xbd-agent -u xbd-volumes -u xbd-standby@%s\" "
-				"there",
+				"see \"journalctl -u xbd-agent -u xbd-volumes\" there, or enable "
+				"xbd-standby@%s if that host has no export service",
 				host, v->name);
 		if (!reply)
 			err = site_fail(s, -EHOSTDOWN,

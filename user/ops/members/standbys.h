@@ -6,14 +6,11 @@
 #include "ops/members/site.h"
 
 /*
- * Keeps the volumes' lists in line with the roster. Enables the standby units that the lists ask of
- * this host, and disables the others, or enables the export service in their place.
+ * Keeps the volumes' lists in line with the roster, and enables the export service.
  * `all` may be from a copy of the metadata; it is changed.
  */
 int standbys_follow(struct site *s, struct meta_volumes *all);
-/* Does the standby unit of the volume run here, or something in its place? */
+/* Does this host serve the volume, by the export service or otherwise? */
 bool standbys_is_served(struct site *s, const char *volume);
-/* Disables all of those units. */
-void standbys_drop(struct site *s);
 
 #endif

@@ -111,15 +111,14 @@ static void a_disk_from_another_host_leaves_its_labels_behind(void **state)
 }
 
 /* A letter for each host; 'x' is the one that was removed. */
-static void expect_list(const json_t *host, struct standby_wish wish, const char *before,
-			const char *after)
+static void expect_list(const json_t *host, bool has_all, const char *before, const char *after)
 {
 	struct meta_standbys list = {0};
 	char result[META_STANDBYS_MAX + 1] = "";
 
 	for (const char *c = before; *c; c++)
 		memcpy(list.host[list.n++], *c == 'x' ? "gone" : c, *c == 'x' ? 4 : 1);
-	assert_int_equal(record_follow_standbys(roster, host, wish, &list),
+	assert_int_equal(record_follow_standbys(roster, host, has_all, &list),
 			 strcmp(before, after) != 0);
 	for (uint32_t i = 0; i < list.n; i++)
 		result[i] = *list.host[i];
@@ -128,8 +127,7 @@ static void expect_list(const json_t *host, struct standby_wish wish, const char
 
 static void lists_of_standbys_follow_the_roster_and_keep_their_order(void **state)
 {
-	const struct standby_wish plain = {0}, all = {.has_all = true},
-				  older = {.keeps_former = true};
+	const bool plain = false, all = true;
 
 	expect_list(a, plain, "bxau", "bau");
 	expect_list(a, all, "b", "ba");
@@ -137,11 +135,8 @@ static void lists_of_standbys_follow_the_roster_and_keep_their_order(void **stat
 	expect_list(a, all, "0123456789ABCDEF", "0123456789ABCDEF");
 	assert_int_equal(rename_to(a, "c"), 0);
 	expect_list(a, plain, "ab", "cb");
-	expect_list(a, older, "ab", "acb");
-	expect_list(a, older, "acb", "acb");
 	expect_list(a, plain, "acb", "cb");
 	expect_list(a, plain, "a123456789ABCDEF", "c123456789ABCDEF");
-	expect_list(a, older, "a123456789ABCDEF", "a123456789ABCDEF");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -63,7 +63,7 @@ foreach t : [
     {'test': 'serve/node/test_locate', 'files': ['serve/node/locate'], 'with': node,
         'needs': 'START_ONE_COPY START_SAME_DISK START_OWN_STORE'},
     {'test': 'sys/io/test_foreign', 'files': ['sys/io/foreign'], 'with': io,
-        'needs': 'FOREIGN_NO_LINK FOREIGN_REGULAR FOREIGN_ONE_NAME FOREIGN_BOUNDED STATE_IS_ROOTS'},
+        'needs': 'FOREIGN_NO_LINK FOREIGN_REGULAR FOREIGN_ONE_NAME FOREIGN_BOUNDED'},
     {'test': 'sys/io/test_lock', 'files': ['sys/io/lock'], 'with': io,
         'needs': 'LOCK_AWAITS_PARTY LOCK_PASSES_ALONE LOCK_SEES_GUARD'},
     {'test': 'sys/keys/test_keys', 'files': ['sys/keys/ring'], 'with': keys, 'link': '-Wl,--wrap=keys_read',

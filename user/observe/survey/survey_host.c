@@ -157,7 +157,7 @@ static void check_agent(struct survey *s)
 
 	if (strcmp(s->cl->conf->etcd.source, CONF_FILE) || access(CONF_CLUSTER_FILE, F_OK))
 		return;
-	text = root_state_read(AGENT_REPORT, AGENT_REPORT_MAX);
+	text = foreign_read(AGENT_REPORT, AGENT_REPORT_MAX);
 	report = text ? json_loads(text, 0, NULL) : NULL;
 	free(text);
 	age_s = clock_now_ms() / 1000 - json_integer_value(json_object_get(report, "uptime"));

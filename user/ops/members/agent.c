@@ -17,9 +17,6 @@
 #include "ops/members/report.h"
 #include "ops/members/server.h"
 
-/* Daemons up to 0.1.4 look for the report there, until they are restarted. */
-#define OLDER_REPORT DAEMONS_RUN_DIR "/" AGENT_REPORT
-
 #define BUSY_MS		250 /* between two iterations, at least */
 #define RETRY_MS	1000
 #define CHANGING_MS	2000u /* while the roster shows work for a leader */
@@ -179,13 +176,12 @@ static void report(struct agent *a, int err)
 	o = json_pack("{s:I, s:I, s:I, s:s, s:s, s:b}", "uptime",
 		      (json_int_t)(clock_now_ms() / 1000), "stage", a->stage, "backup",
 		      (json_int_t)backup.st_mtime, "problem", problem, "waiting",
-		      err ? "" : a->lead.waiting, "reports", true);
+		      err ? "" : a->lead.waiting, "reports", true); /* for agents of 0.1.6 */
 	if (a->s->self && !site_has_address(get_text(a->s->self, "address")))
 		SET_FIELDS(o, "{s:s}", "lost_address", get_text(a->s->self, "address"));
 	if (o && !file_begin(&f, AT_FDCWD, SITE_REPORT, NULL, 0644)) {
 		json_dumpf(o, f.out, 0);
-		if (!file_commit(&f, FILE_NO_SYNC))
-			(void)file_symlink(SITE_REPORT, OLDER_REPORT);
+		(void)file_commit(&f, FILE_NO_SYNC);
 	}
 	service_tell("WATCHDOG=1");
 }
@@ -216,7 +212,6 @@ static int retire(struct site *s)
 	cluster_note(&s->cl, "this host was removed from the cluster, or replaced: stopping");
 	(void)apply_removal(s);
 	(void)unlink(SITE_ETCD_ENV);
-	(void)unlink(OLDER_REPORT);
 	(void)unlink(SITE_REPORT);
 	if (SYSTEMCTL(s, "disable", "--now", "--no-block", UNIT_ETCD, "xbd-manager.service") ||
 	    SYSTEMCTL(s, "disable", SERVICE_UNIT, UNIT_AGENT))

@@ -77,7 +77,7 @@ static int await_roster(struct site *s, bool (*is_done)(struct site *s, const vo
 /* Hosts that do not respond are not waited for. */
 static bool has_voters(struct site *s, const void *arg)
 {
-	AUTO_TEXT *report = root_state_read(AGENT_REPORT, AGENT_REPORT_MAX);
+	AUTO_TEXT *report = foreign_read(SITE_REPORT, AGENT_REPORT_MAX);
 	json_auto_t *replies = NULL;
 	unsigned voters = 0, able = 0;
 
@@ -293,11 +293,8 @@ static int change_host(struct site *s, json_t *roster, void *arg)
 		return site_fail(s, -XBD_ENOTFOUND,
 				 "the cluster has no host %s: see \"xbd cluster list\"", c->name);
 	if (!json_object_get(host, "nodes"))
-		return site_fail(
-			s, -EOPNOTSUPP,
-			"the agent of %s is of an older version, or has not run yet: upgrade "
-			"and start it",
-			c->name);
+		return site_fail(s, -EOPNOTSUPP,
+				 "the agent of %s has not run yet: start xbd-agent there", c->name);
 	snprintf(c->key, sizeof(c->key), "%s", get_text(host, "key"));
 	return record_change(roster, host, c->change, s->cl.why, sizeof(s->cl.why))
 		       ?: !json_equal(roster, s->roster);

@@ -24,7 +24,6 @@
 #define UNREACHED_MS  15000
 #define UNREACHED_MAX 16u
 #define BACKUPS_MS    20000
-#define REVIEW_MS     300000
 
 struct reporter {
 	struct site *s;
@@ -35,7 +34,7 @@ struct reporter {
 	json_t *published;
 	json_t *silent; /* by node: since when it has not responded to this host */
 	struct manager_gaps gaps;
-	int64_t published_ms, allowed_ms, review_ms, nodes_ms, locks_ms, backups_ms;
+	int64_t published_ms, allowed_ms, nodes_ms, locks_ms, backups_ms;
 };
 
 /* The serial is the time, so that a restarted agent outranks the report that it has left. */
@@ -173,35 +172,6 @@ static int mark_self(struct site *s, json_t *roster, void *unused)
 	return 1;
 }
 
-static int unmark_downgraded(struct site *s, json_t *roster, void *replies)
-{
-	bool is_changed = false;
-
-	FOR_HOSTS (h, roster) {
-		const json_t *reply = json_object_get(replies, get_text(h, "name"));
-
-		if (get_flag(reply, "alive") && !get_flag(reply, "reports"))
-			is_changed |= !json_object_del(h, "reports");
-	}
-	return is_changed;
-}
-
-/* An older agent keeps the mark of its successor. */
-static void review_roster(struct reporter *r)
-{
-	struct site *s = r->s;
-	json_auto_t *replies = NULL;
-
-	if (!host_has_reported(s->self)) {
-		(void)site_edit(s, mark_self, NULL);
-	} else if (get_flag(s->self, "voter") && clock_now_ms() >= r->review_ms) {
-		r->review_ms = clock_now_ms() + REVIEW_MS;
-		replies = site_ask_agents(s, NULL, NULL);
-		(void)site_edit(s, unmark_downgraded, replies);
-	}
-	site_disconnect(s);
-}
-
 /* Daemons create and delete their sockets there, and the agent's loop replaces its state. */
 static void await_change(int watch, const char *run_dir)
 {
@@ -221,8 +191,10 @@ int report_run(void *site)
 	int watch = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
 
 	for (;;) {
-		if (!site_load_member(r.s) && !publish(&r))
-			review_roster(&r);
+		if (!site_load_member(r.s) && !publish(&r) && !host_has_reported(r.s->self)) {
+			(void)site_edit(r.s, mark_self, NULL);
+			site_disconnect(r.s);
+		}
 		await_change(watch, r.s->conf.run_dir);
 	}
 }

@@ -6,7 +6,7 @@
 #include "sys/io/clock.h"
 
 /* The values in effect, and when they changed. Like the daemons, it does not outlive a boot. */
-#define SETTINGS_SEEN "settings.json"
+#define SETTINGS_SEEN ROOT_RUN_DIR "/settings.json"
 
 struct change {
 	const char *name, *value;
@@ -58,7 +58,7 @@ static json_t *read_values(void)
 
 static json_t *read_seen(const char *part)
 {
-	AUTO_TEXT *text = root_state_read(SETTINGS_SEEN, SITE_FILE_MAX);
+	AUTO_TEXT *text = foreign_read(SETTINGS_SEEN, SITE_FILE_MAX);
 	json_auto_t *seen = text ? json_loads(text, 0, NULL) : NULL;
 
 	return json_incref(json_object_get(seen, part));
@@ -89,7 +89,7 @@ static int note_changes(struct site *s)
 	}
 	seen = json_pack("{s:O, s:O}", "values", now, "changes", changes);
 	text = json_dumps(seen, JSON_COMPACT);
-	return site_write(s, ROOT_RUN_DIR "/" SETTINGS_SEEN, text, SITE_PUBLIC);
+	return site_write(s, SETTINGS_SEEN, text, SITE_PUBLIC);
 }
 
 /* The values are noted before, too: after a boot, nothing else tells what the daemons have read. */

@@ -24,7 +24,7 @@
 #define SITE_PREFIX   "/xbd/"
 #define SITE_BACKUPS  "/var/lib/xbd/backups"
 #define SITE_BACKUP   SITE_BACKUPS "/latest"
-#define SITE_REPORT   ROOT_RUN_DIR "/" AGENT_REPORT
+#define SITE_REPORT   AGENT_REPORT
 #define SITE_WITNESS  "witness" /* the node of xbd-witness@.service */
 #define UNIT_ETCD     "xbd-etcd.service"
 #define UNIT_AGENT    "xbd-agent.service"

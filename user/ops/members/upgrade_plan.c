@@ -94,20 +94,18 @@ static void check_daemon(struct upgrade_plan *p, const char *host, const json_t 
 	p->is_repairing |= !strcmp(state, "stopping"); /* a node merges its journal */
 }
 
-/* An agent that predates the request refuses it as invalid. */
 static void check_host(const struct upgrade_input *in, struct upgrade_plan *p, const char *host,
 		       unsigned newest)
 {
 	const json_t *reply = json_object_get(in->replies, host);
-	bool is_old = get_number(reply, "errno") == EINVAL;
 
 	if (!reply)
 		UPGRADE_OBSTRUCT(p, "host", host,
 				 "xbd-agent on %s does not respond: start it, or remove the host",
 				 host);
-	else if (!is_old && *get_text(reply, "error"))
+	else if (*get_text(reply, "error"))
 		UPGRADE_OBSTRUCT(p, "host", host, "%s: %s", host, get_text(reply, "error"));
-	else if (is_old || version_parse(get_text(reply, "xbd")) < newest)
+	else if (version_parse(get_text(reply, "xbd")) < newest)
 		json_array_append_new(p->old_hosts, json_string(host));
 	FOR_ITEMS (daemon, get_daemons(in, host))
 		check_daemon(p, host, daemon);

@@ -43,26 +43,10 @@ static int lock_volume(int fd, const char *volume, char *why)
 	return 0;
 }
 
-/* Versions up to 0.1.4 lock a file in run_dir itself, and may still be reconnecting a device. */
-static int lock_for_older(const char *run_dir, const char *volume, char *why)
-{
-	char path[CONF_PATH_MAX + 16];
-	struct stat st;
-	int fd;
-
-	snprintf(path, sizeof(path), "%s/map.lock", run_dir);
-	fd = foreign_open(AT_FDCWD, path, O_RDWR, 0);
-	if (fd >= 0 && !fstat(fd, &st) && !st.st_uid && !(st.st_mode & 077))
-		return lock_volume(fd, volume, why);
-	if (fd >= 0)
-		close(fd);
-	return 0;
-}
-
 static int lock(const char *run_dir, const char *volume, char *why)
 {
 	char dir[CONF_PATH_MAX], path[CONF_PATH_MAX + 16];
-	int fd, err;
+	int fd;
 
 	if (geteuid())
 		return DEVICE_FAIL(-EPERM, "needs root");
@@ -72,8 +56,7 @@ static int lock(const char *run_dir, const char *volume, char *why)
 	fd = foreign_open(AT_FDCWD, path, O_RDWR | O_CREAT, 0600);
 	if (fd < 0)
 		return DEVICE_FAIL(fd, "cannot open %s: %s", path, strerror(-fd));
-	err = lock_volume(fd, volume, why);
-	return err || !strcmp(dir, run_dir) ? err : lock_for_older(run_dir, volume, why);
+	return lock_volume(fd, volume, why);
 }
 
 static int link_device(const char *volume, const struct mapped_device *d, char *why)

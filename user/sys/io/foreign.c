@@ -65,8 +65,9 @@ int foreign_open(int at, const char *path, int flags, mode_t mode)
 }
 
 /* Takes fd. Bytes that are appended meanwhile are left out. */
-static char *read_whole(int fd, size_t max, bool must_be_roots)
+char *foreign_read(const char *path, size_t max)
 {
+	int fd = foreign_open(AT_FDCWD, path, O_RDONLY, 0);
 	struct stat st;
 	char *text = NULL;
 	ssize_t n;
@@ -75,8 +76,6 @@ static char *read_whole(int fd, size_t max, bool must_be_roots)
 		return NULL;
 	if (fstat(fd, &st))
 		n = -errno;
-	else if (GUARD(STATE_IS_ROOTS, must_be_roots && st.st_uid))
-		n = -EPERM;
 	else if (GUARD(FOREIGN_BOUNDED, (size_t)st.st_size > max))
 		n = -EFBIG;
 	else if (!(text = malloc((size_t)st.st_size + 1)))
@@ -91,11 +90,6 @@ static char *read_whole(int fd, size_t max, bool must_be_roots)
 	close(fd);
 	text[n] = 0;
 	return text;
-}
-
-char *foreign_read(const char *path, size_t max)
-{
-	return read_whole(foreign_open(AT_FDCWD, path, O_RDONLY, 0), max, false);
 }
 
 /* NULL = it is no directory of that file system. */
@@ -218,16 +212,4 @@ void own_run_dir(const char *run_dir, char *dir, size_t size)
 	else
 		snprintf(dir, size, ROOT_RUN_DIR);
 	(void)mkdir(dir, 0700);
-}
-
-char *root_state_read(const char *name, size_t max)
-{
-	char path[sizeof(ROOT_RUN_DIR) + NAME_MAX + 1], *text;
-
-	snprintf(path, sizeof(path), ROOT_RUN_DIR "/%s", name);
-	text = foreign_read(path, max);
-	if (text || errno != ENOENT)
-		return text;
-	snprintf(path, sizeof(path), DAEMONS_RUN_DIR "/%s", name);
-	return read_whole(foreign_open(AT_FDCWD, path, O_RDONLY, 0), max, true);
 }

@@ -13,7 +13,7 @@
 
 #define DAEMONS_RUN_DIR	 "/run/xbd"	 /* belongs to the user xbd */
 #define ROOT_RUN_DIR	 "/run/xbd-root" /* only root writes there; as in tmpfiles.conf */
-#define AGENT_REPORT	 "agent.json"	 /* for root_state_read() */
+#define AGENT_REPORT	 ROOT_RUN_DIR "/agent.json"
 #define AGENT_REPORT_MAX 65536u
 
 /*
@@ -37,10 +37,5 @@ int foreign_set_socket_access(const char *path, gid_t group, mode_t mode);
  * belongs to another user. Then it is in ROOT_RUN_DIR, and is created.
  */
 void own_run_dir(const char *run_dir, char *dir, size_t size);
-/*
- * Reads a file of ROOT_RUN_DIR. If there is none, reads it from DAEMONS_RUN_DIR, where versions up
- * to 0.1.4 keep it, provided that root has written it.
- */
-char *root_state_read(const char *name, size_t max);
 
 #endif

@@ -216,7 +216,7 @@ static void old_hosts_are_named_and_hold_nothing_up(void **state)
 	AUTO(world) w = {0};
 
 	make_world(&w);
-	SET_FIELDS(w.replies, "{s:{s:i, s:s}}", "a", "errno", EINVAL, "error", "unknown");
+	SET_FIELDS(json_object_get(w.replies, "a"), "{s:s}", "xbd", "0.1.6");
 	SET_FIELDS(json_object_get(w.replies, "b"), "{s:s}", "xbd", "0.1.10");
 	assert_int_equal(plan(&w), 0);
 	assert_true(json_equal(w.plan.old_hosts, expected));

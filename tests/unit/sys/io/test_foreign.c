@@ -101,17 +101,8 @@ static void a_socket_is_reached_through_no_link_of_another_user(void **state)
 	close(server);
 }
 
-static bool state_is(const char *expected)
-{
-	char *text = root_state_read("state", 8);
-	bool is_same = !strcmp(text ?: "none", expected);
-
-	free(text);
-	return is_same;
-}
-
 /* In a root directory of its own. Returns the step that has failed. */
-static int migrate_state(void)
+static int choose_run_dir(void)
 {
 	char own[64];
 
@@ -121,16 +112,10 @@ static int migrate_state(void)
 	if (strcmp(own, DAEMONS_RUN_DIR) || chown(DAEMONS_RUN_DIR, STRANGER, STRANGER))
 		return 2;
 	own_run_dir(DAEMONS_RUN_DIR, own, sizeof(own));
-	if (strcmp(own, ROOT_RUN_DIR))
-		return 3;
-	if (file_replace(DAEMONS_RUN_DIR "/state", "old") || !state_is("old"))
-		return 4;
-	if (chown(DAEMONS_RUN_DIR "/state", STRANGER, STRANGER) || !state_is("none"))
-		return 5;
-	return file_replace(ROOT_RUN_DIR "/state", "new") || !state_is("new") ? 6 : 0;
+	return strcmp(own, ROOT_RUN_DIR) ? 3 : 0;
 }
 
-static void root_takes_over_only_its_own_older_state(void **state)
+static void root_keeps_its_state_out_of_the_directory_of_another_user(void **state)
 {
 	int status = -1;
 	pid_t pid;
@@ -139,7 +124,7 @@ static void root_takes_over_only_its_own_older_state(void **state)
 		skip();
 	pid = fork();
 	if (!pid)
-		_exit(migrate_state());
+		_exit(choose_run_dir());
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_int_equal(status, 0);
 }
@@ -151,7 +136,7 @@ int main(void)
 		TEST(nothing_is_written_through_a_link),
 		TEST(a_tree_is_removed_without_the_targets_of_its_links),
 		TEST(a_socket_is_reached_through_no_link_of_another_user),
-		TEST(root_takes_over_only_its_own_older_state),
+		TEST(root_keeps_its_state_out_of_the_directory_of_another_user),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,8 +24,7 @@ struct session {
 	struct admission admission;
 	struct nvme_greeting greeting;
 	char host[NVME_NQN_BYTES];   /* with TLS: whose key it is */
-	char target[NVME_NQN_BYTES]; /* ... for which subsystem; "" = a portal of 0.1.5 has not said
-				      */
+	char target[NVME_NQN_BYTES]; /* ... for which subsystem */
 	uint16_t controller;	     /* ... and the ID for an admin queue */
 	bool is_secure;		     /* ... whose handshake is over */
 	struct nbd_tls tls;
@@ -189,7 +188,7 @@ static void greet_in_tls(struct session *ss)
 	nvme_greeting_run(g, &ss->queue);
 	if (g->state != NVME_AWAITS_VERDICT)
 		return;
-	if (strcmp(g->host, ss->host) || (*ss->target && strcmp(g->subsystem, ss->target))) {
+	if (strcmp(g->host, ss->host) || strcmp(g->subsystem, ss->target)) {
 		nvme_greeting_refuse(g, &ss->queue, "its NQNs are not those of its key",
 				     NVME_HOST_NOT_ALLOWED);
 		return;

@@ -12,7 +12,7 @@ control_sim_src = files('client.c', 'command.c', 'faults.c', 'holds.c', 'main.c'
     'service/guests.c', 'service/link.c', 'service/operator.c', 'service/systemd.c',
     'space.c', 'seam/ballast.c', 'seam/passing.c', 'seam/shmem.c',
     'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
-    'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/older.c', 'seam/process.c', 'seam/system.c')
+    'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/process.c', 'seam/system.c', 'seam/without.c')
 replaced = custom_target('replaced', input: control_sim_src, output: 'replaced.txt', capture: true,
     command: ['sed', '-nE', '-f', files('replaced.sed'), '@INPUT@'])
 # These are compiled again with rules and guards that can be switched off, and take precedence over the libraries.
@@ -70,7 +70,7 @@ test('control plane simulator, mirror', by_length,
 foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
         'mirror_roles', 'mirror_requests',
-        'older', 'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
+        'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
         'backups', 'backups_restore', 'backups_space',
         'moves_meet', 'replicas', 'schedules', 'snapshot_commands', 'verify',
         'volume_checks', 'volume_options',

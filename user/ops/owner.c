@@ -81,6 +81,16 @@ static int check_export(const struct owner *o, const struct meta_volume *v,
 	return 0;
 }
 
+int owner_explain_refusal(struct cluster *cl, int err)
+{
+	if (err != -EPROTO)
+		return err;
+	return cluster_fail(cl, err,
+			    "%s; if the volume's export runs an older version of xbd, upgrade and "
+			    "restart it",
+			    cl->why);
+}
+
 bool owner_has_left(int err)
 {
 	return err == -XBD_EFENCED || err == -ENOENT || err == -ECONNREFUSED ||

@@ -49,6 +49,8 @@ int owner_query(struct owner *o, const struct meta_volume *v, struct daemon_stat
 int owner_find(struct owner *o, const struct meta_volume *v, struct daemon_status **out);
 /* Sends a request to the owner that was found, and takes its reference. answer may be NULL. */
 int owner_call(const struct owner *o, const struct meta_volume *v, json_t *req, json_t **answer);
+/* Returns err, the result of a request. If the owner has refused that, adds a remedy. */
+int owner_explain_refusal(struct cluster *cl, int err);
 /* Does this error of a request mean that another owner may be found? */
 bool owner_has_left(int err);
 
@@ -60,10 +62,7 @@ bool owner_has_left(int err);
  */
 int owner_change(struct owner *r, const struct meta_volume *v, const char *change, json_t *args,
 		 json_t **reply);
-/*
- * Before a change that may give the volume a book: notes that in the metadata, which older versions
- * cannot read afterwards. Changes nothing if the owner or a node is too old.
- */
+/* Before a change that may give the volume a book: notes that in the metadata. */
 int owner_allow_book(struct owner *r, const struct meta_volume *v);
 
 /* Reaches the owner as for a change, and keeps it until owner_release. */

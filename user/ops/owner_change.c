@@ -71,25 +71,6 @@ static int check_reply(struct cluster *cl, const struct meta_volume *v, const js
 	return cluster_fail(cl, err, "volume %s: %s", v->name, *why ? why : owner_explain(err));
 }
 
-/* An older export refuses with a text only, whether it lacks this kind of change or all. */
-static bool lacks_change(const struct owner *r, const struct meta_volume *v)
-{
-	json_auto_t *status = NULL;
-
-	if (!owner_call(r, v, make_request(v, json_object()), NULL))
-		return true;
-	return !owner_call(r, v, json_pack("{s:s}", "cmd", "status"), &status) &&
-	       !json_object_get(status, "book");
-}
-
-static int fail_too_old(const struct owner *r, const struct meta_volume *v)
-{
-	return cluster_fail(
-		r->cl, -EOPNOTSUPP,
-		"the export of volume %s runs an older version of xbd: upgrade and restart it",
-		v->name);
-}
-
 /* These changes drop a snapshot, data or a key. */
 static bool destroys(const json_t *request)
 {
@@ -122,10 +103,8 @@ static int poll_owner(struct owner *r, const struct meta_volume *v, json_t *requ
 		if (GUARD(REQUEST_LOCKS, meta_renew_locks(r->cl->meta) == -ENOLCK))
 			return cluster_result(r->cl, -ENOLCK);
 		err = owner_call(r, v, json_incref(request), reply);
-		if (err == -EPROTO && GUARD(OWNER_LACKS_CHANGE, lacks_change(r, v)))
-			return fail_too_old(r, v);
 		if (err || daemon_true(*reply, "done"))
-			return err ?: check_reply(r->cl, v, *reply);
+			return owner_explain_refusal(r->cl, err) ?: check_reply(r->cl, v, *reply);
 		json_decref(*reply);
 		*reply = NULL;
 		if ((err = cluster_wait(r->cl, &d)))
@@ -212,8 +191,6 @@ static int poll_all(const struct owner_request *all, unsigned n)
 		else
 			res = owner_call(q->owner, q->v, json_incref(request), &reply)
 				      ?: take_reply(q, reply);
-		if (res == -EPROTO && lacks_change(q->owner, q->v))
-			res = fail_too_old(q->owner, q->v);
 		result = res < 0 ? res : result ?: res;
 	}
 	err = meta_relay_ask_all(cl->meta, calls, (unsigned)(call - calls), RELAY_MS);
@@ -221,8 +198,6 @@ static int poll_all(const struct owner_request *all, unsigned n)
 	for (const struct owner_request *q = all; q < all + n; q++) {
 		int res = q->owner->remote ? take_reply(q, call++->answer) : 0;
 
-		if (res == -EPROTO && lacks_change(q->owner, q->v))
-			res = fail_too_old(q->owner, q->v);
 		result = res < 0 ? res : result ?: res;
 	}
 	return err == -ETIME ? err : cluster_result(cl, err) ?: result;
@@ -244,28 +219,7 @@ int owner_change_all(const struct owner_request *all, unsigned n)
 		return cluster_fail(cl, -EAGAIN,
 				    "the owner of a volume was too slow, or it or a node has "
 				    "changed: see \"xbd status\", and repeat the command");
-	return res;
-}
-
-/* A node that is down is no obstacle. If it returns too old, the owner does without it. */
-static int check_nodes(struct owner *r, const struct meta_volume *v)
-{
-	struct meta_volume with_book = *v;
-	int err = 0;
-
-	with_book.has_book = true;
-	for (const struct meta_node *n = r->nodes->node; !err && n < r->nodes->node + r->nodes->n;
-	     n++) {
-		struct wire_call call = node_info_call(n, 0);
-
-		if (!node_count_shards(n->name, v, 1))
-			continue;
-		ask_quickly(r->cl, &call, 1);
-		err = call.err ? 0
-			       : GUARD(BOOK_NODE_VERSION,
-				       node_check_version(r->cl, n, &call.info, &with_book));
-	}
-	return err;
+	return owner_explain_refusal(cl, res);
 }
 
 static int set_has_book(struct commit *c, struct meta_volume *v, void *uuid)
@@ -286,9 +240,6 @@ int owner_allow_book(struct owner *r, const struct meta_volume *v)
 
 	if (err || v->has_book)
 		return err;
-	err = check_nodes(r, v);
-	if (!err)
-		err = GUARD(BOOK_OWNER_VERSION,
-			    ask_owner(r, v, make_request(v, json_object()), NULL));
+	err = ask_owner(r, v, make_request(v, json_object()), NULL); /* it must be in reach */
 	return err ?: commit_edit_volume(&base, v->name, set_has_book, &uuid);
 }

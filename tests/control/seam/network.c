@@ -216,7 +216,7 @@ REPLACE(void, net_send, struct net *n, const uint32_t *peers, unsigned count,
 {
 	struct codec_iter it;
 
-	codec_begin(&it, older_convert(s), &n->keys, XBD_BLOCK_SIZE);
+	codec_begin(&it, s, &n->keys, XBD_BLOCK_SIZE);
 	for (unsigned i = 0; i < count; i++) {
 		process_step();
 		if (is_dropped(&world.machine[MACHINE_OF(peers[i])], s))

@@ -311,10 +311,6 @@ void ballast_update(struct machine *m);
 /* Leaves so many blocks now, and does not take those that are freed later. */
 void ballast_occupy(struct machine *m, uint64_t left_blocks);
 
-/* older.c */
-/* `s` as the caller's release sends it. */
-const struct xbd_send *older_convert(const struct xbd_send *s);
-
 /* system.c: once per worker, which afterwards can only compute and print. */
 void system_isolate(void);
 

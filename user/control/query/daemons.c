@@ -150,20 +150,14 @@ void daemons_find_absent(struct reports *daemons, const char *config)
 	free(e);
 }
 
-unsigned exports_tell(const char *run_dir, const json_t *req, unsigned *older)
+void exports_tell(const char *run_dir, const json_t *req)
 {
 	AUTO(reports) all = {0};
-	unsigned used = 0;
 
-	*older = 0;
 	(void)list_daemons(&all, run_dir, NULL, true);
-	FOR_EACH (r, all) {
+	FOR_EACH (r, all)
 		if (strcmp(r->kind, "node"))
 			r->err = admin_request(r->path, req, &r->reply, r->why, sizeof(r->why));
-		*older += r->err == -EPROTO;
-		used += !r->err && daemon_true(r->reply, "used");
-	}
-	return used;
 }
 
 bool daemons_name(const char *run_dir, unsigned i, char name[XBD_NAME_MAX + 1])

@@ -31,12 +31,8 @@ void daemons_find_absent(struct reports *daemons, const char *config);
 int daemons_query_all(struct reports *l, const char *run_dir, const char *name,
 		      const char *const *cmds, unsigned ncmds, unsigned timeout_ms);
 
-/*
- * Send a request to every export of this host. Returns how many of them have acted on it, that is
- * answered "used": true; an export of an older version may not know the request, which counts in
- * *older.
- */
-unsigned exports_tell(const char *run_dir, const json_t *req, unsigned *older);
+/* Sends a request to every export of this host, and ignores the replies. */
+void exports_tell(const char *run_dir, const json_t *req);
 
 /* There are some, and this user may ask none of them: nothing is known of how they are. */
 bool daemons_are_denied(const struct reports *daemons);

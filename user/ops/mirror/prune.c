@@ -130,10 +130,7 @@ int side_find_space(struct side *s, struct target *t)
 	if (!t->is_paused || clock_now_ms() < s->assist_ms)
 		return 0;
 	cluster_close(s->cl); /* nothing renews its lease during a stream */
-	err = cluster_open(s->cl, false);
-	t->credit = err ? 0 : GUARD(COPY_USES_PROMISE, space_find_credit(s->cl, &t->plan.v));
-	if (!err && t->credit < XBD_STREAM_DATA_MAX)
-		err = side_relieve(s);
+	err = cluster_open(s->cl, false) ?: side_relieve(s);
 	s->assist_ms = clock_now_ms() + ASSIST_MS;
 	return err;
 }

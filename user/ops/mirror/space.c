@@ -59,22 +59,6 @@ bool space_is_short(const struct side *s, struct op *op)
 	return false;
 }
 
-/* Half of the room, since other volumes write too. */
-uint64_t space_find_credit(struct cluster *cl, const struct meta_volume *v)
-{
-	uint64_t room = UINT64_MAX;
-	AUTO(nodes) nodes = {0};
-	AUTO(copies) c = {0};
-
-	if (v->thin || nodes_query(cl, &nodes) || copies_ask(&c, cl, &nodes, v))
-		return 0;
-	for (size_t i = 0; i < nodes.n; i++)
-		if (node_works(&nodes.live[i]) && strcmp(nodes.node[i].name, v->witness.node) &&
-		    node_count_shards(nodes.node[i].name, v, 1))
-			room = min_u64(room, find_room(&c, nodes.node[i].name, &nodes.live[i]));
-	return room == UINT64_MAX ? 0 : room / 2 * XBD_BLOCK_SIZE;
-}
-
 bool space_has_shrunk(struct side *s)
 {
 	struct meta_intent now =

@@ -9,8 +9,6 @@
 bool space_may_be_short(const struct node_live *live);
 /* Do the volume's snapshots hold space on a node that lacks it? False if that is not known. */
 bool space_is_short(const struct side *s, struct op *op);
-/* The bytes that a copy may now take from the space reserved for clients. */
-uint64_t space_find_credit(struct cluster *cl, const struct meta_volume *v);
 /* Each time that `next` has not fitted the other site: might a new round be much smaller? */
 bool space_has_shrunk(struct side *s);
 

@@ -174,20 +174,10 @@ static int end_count(struct move *m, struct commit *commit)
 	return 0;
 }
 
-static int explain_old_owner(struct cluster *cl, const struct meta_volume *v, int err)
-{
-	if (err != -EPROTO && err != -EOPNOTSUPP)
-		return err;
-	return cluster_fail(cl, -EOPNOTSUPP,
-			    "the export of volume %s cannot change the number of replicas: "
-			    "upgrade and restart it, then repeat the command",
-			    v->name);
-}
-
 /* An empty request finds out whether the owner can do it, before anything is recorded. */
 int replicas_add_or_drop(struct move *m)
 {
-	int err = explain_old_owner(m->cl, &m->op.v, move_send(m, "set_replicas"));
+	int err = owner_explain_refusal(m->cl, move_send(m, "set_replicas"));
 
 	return err ?: move_edit(m, mark_count) ?: replicas_await(m) ?: move_edit(m, end_count);
 }
@@ -290,15 +280,10 @@ static bool has_count(const struct meta_volume *v, uint32_t count)
 static int check_owner(struct owner *o, const struct meta_volume *v)
 {
 	struct daemon_status *status = NULL;
-	int err;
+	bool is_closed = !owner_find(o, v, &status) && !status;
 
-	if (owner_find(o, v, &status))
-		return 0;
-	if (!status)
-		return owner_await_free(o, v);
 	status_free(status);
-	err = owner_call(o, v, json_pack("{s:s, s:[]}", "cmd", "set_replicas", "shards"), NULL);
-	return explain_old_owner(o->cl, v, err) == -EOPNOTSUPP ? -EOPNOTSUPP : 0;
+	return is_closed ? owner_await_free(o, v) : 0;
 }
 
 /* What would refuse the steps after the count is recorded. */

@@ -13,15 +13,7 @@
 
 static int send_request(struct op *op, json_t *request)
 {
-	int err = owner_call(&op->owner, &op->v, request, NULL);
-
-	if (err != -EPROTO && err != -EOPNOTSUPP)
-		return err;
-	return cluster_fail(
-		op->cl, -EOPNOTSUPP,
-		"the export of volume %s cannot change the witness: upgrade and restart "
-		"it, then repeat the command",
-		op->v.name);
+	return owner_explain_refusal(op->cl, owner_call(&op->owner, &op->v, request, NULL));
 }
 
 int witness_check_owner(struct op *op)

@@ -148,15 +148,8 @@ static void tell_exports(const struct cluster *cl, const struct meta_node *n)
 	json_auto_t *req =
 		json_pack("{s:s, s:s, s:s, s:s, s:s}", "cmd", "node", "name", n->name, "addr",
 			  n->addr, "more", n->more, "store", UUID_TEXT(&n->store));
-	unsigned older;
 
-	(void)exports_tell(cl->conf->run_dir, req, &older);
-	if (older)
-		cluster_note(cl,
-			     "%u export%s on this host run%s an older version: if the address of "
-			     "node %s has changed, restart %s",
-			     older, PLURAL(older), PLURAL_OF(older, "s", ""), n->name,
-			     PLURAL_OF(older, "it", "them"));
+	exports_tell(cl->conf->run_dir, req);
 }
 
 /*

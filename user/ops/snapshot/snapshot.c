@@ -104,7 +104,7 @@ int snapshot_drop(struct op *op, const char *name, const struct xbd_uuid *id)
 	res = res ?: request_deletion(op, "delete-unheld", name, id);
 	if (res == -EBUSY) /* for the remedy, if a hold is the cause */
 		return book_check_unheld(op->cl, &op->nodes, &op->v, name) ?: res;
-	if (res == -EOPNOTSUPP) /* an older owner ignores holds */
+	if (res == -EPROTO) /* an older owner ignores holds */
 		res = GUARD(OLDER_OWNER_KEEPS_HELD,
 			    book_check_unheld(op->cl, &op->nodes, &op->v, name))
 			      ?: request_deletion(op, "delete", name, id);

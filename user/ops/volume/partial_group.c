@@ -48,7 +48,7 @@ static int delete_member(struct op *op, const struct xbd_uuid *id)
 			     op->v.name);
 	if (err == -EBUSY && book_check_unheld(op->cl, &op->nodes, &op->v, NULL) == -EBUSY)
 		return 0;
-	return err == -XBD_ENOTFOUND || err == -EOPNOTSUPP ? 0 : err;
+	return err == -XBD_ENOTFOUND ? 0 : err;
 }
 
 static const struct meta_volume *find_member(const struct meta_volumes *all, const char *tag)

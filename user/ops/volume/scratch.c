@@ -163,7 +163,6 @@ static int plan_volumes(struct cluster *cl, struct scratch *s)
 	return fit_size(cl, s);
 }
 
-/* Not thin, because release 0.1.0 could not list the cluster's volumes then. */
 static int create_next(struct cluster *cl, struct scratch *s)
 {
 	struct scratch_volume *next = &s->volumes[s->nclaimed];

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Peers that are too old, as far as today's programs notice: see `without` in ../README.md. */
+#include "control/query/portals.h"
+#include "volume/private.h"
+#include "seam.h"
+
+static bool lacks(const char *feature)
+{
+	return !strcmp(world.machine[self->machine].lacks ?: "none", feature);
+}
+
+static json_t *refuse(void)
+{
+	return json_pack("{s:s}", "error", "unknown request");
+}
+
+REPLACE(bool, portals_know_generations, json_t *by_host)
+{
+	return !lacks("generations") && REAL(portals_know_generations)(by_host);
+}
+
+REPLACE(json_t *, volume_handle_book, void *ctx, const json_t *req)
+{
+	const char *change = json_string_value(json_object_get(req, "change")) ?: "";
+	json_t *reply;
+
+	if (lacks(change))
+		return refuse();
+	reply = REAL(volume_handle_book)(ctx, req);
+	if (lacks("delete-unheld") && !strcmp(change, "delete") &&
+	    json_integer_value(json_object_get(reply, "result")) == -EBUSY)
+		json_object_del(reply, "result"); /* it would have ignored the hold */
+	return reply;
+}
+
+REPLACE(json_t *, volume_handle_replicas, void *ctx, const json_t *req)
+{
+	return lacks("set_replicas") ? refuse() : REAL(volume_handle_replicas)(ctx, req);
+}

@@ -94,8 +94,7 @@ static void print_nvme_script(const struct script *s)
 	fputs("'\nvolumes='", s->f);
 	FOR_ITEMS (v, s->volumes)
 		fprintf(s->f, "%s %s\n", get_text(v, "name"), get_text(v, "uuid"));
-	fprintf(s->f, "'\nnames_machine=%s\nkeys='",
-		portals_know_generations(s->portals) ? "yes" : "");
+	fputs("'\nkeys='", s->f);
 	FOR_ITEMS (v, s->volumes)
 		if (s->client.uses_tls)
 			print_tls_key(s, v);

@@ -14,9 +14,18 @@ static json_t *refuse(void)
 	return json_pack("{s:s}", "error", "unknown request");
 }
 
-REPLACE(bool, portals_know_generations, json_t *by_host)
+REPLACE(int, portals_load, struct cluster *cl, json_t **by_host)
 {
-	return !lacks("generations") && REAL(portals_know_generations)(by_host);
+	int err = REAL(portals_load)(cl, by_host);
+	const char *host;
+	json_t *report;
+
+	json_object_foreach(*by_host, host, report)
+	{
+		if (lacks("generations"))
+			json_object_del(report, "generations");
+	}
+	return err;
 }
 
 REPLACE(json_t *, volume_handle_book, void *ctx, const json_t *req)

@@ -130,7 +130,7 @@ choose_machine() {
 	if [ "$own" = "$machine" ] || [ "$(number_of "$own")" -gt "$(number_of "$machine")" ]; then
 		machine=$own
 		echo "$machine" >"$state.machine"
-	elif [ -n "$names_machine" ] && [ "${machine##*-}" != "$boot" ]; then
+	elif [ "${machine##*-}" != "$boot" ]; then
 		machine=:m$(($(number_of "$machine") + 1))-$boot
 	fi
 }

@@ -49,8 +49,7 @@ json_t *meta_clients_find(const json_t *record, const char *list, const char *ke
 json_t *meta_clients_find_grant(const json_t *record, const struct xbd_uuid *volume);
 /* The client's index in the grant, which may be NULL; -1 = it has none. */
 int meta_grant_find_client(const json_t *grant, const char *client);
-/* The serial with which the client got the grant; 0 = a portal of 0.1.5 must be able to serve it.
- */
+/* The serial with which the client got the grant; 0 = an older release has made that. */
 uint64_t meta_grant_generation(const json_t *grant, const char *client);
 /* A machine can only be replaced by one with a higher number. */
 uint64_t meta_machine_number(const char *machine);

@@ -39,22 +39,9 @@ int portals_load(struct cluster *cl, json_t **by_host)
 const char *portal_explain(const json_t *report)
 {
 	if (!report)
-		return "its export service does not run, is too old, or cannot reach the metadata";
+		return "its export service does not run, or cannot reach the metadata";
 	return json_array_size(json_object_get(report, "addresses")) ? NULL
 								     : get_text(report, "error");
-}
-
-bool portals_know_generations(json_t *by_host)
-{
-	const char *host;
-	json_t *report;
-
-	json_object_foreach(by_host, host, report)
-	{
-		if (!json_is_true(json_object_get(report, "generations")))
-			return false;
-	}
-	return true;
 }
 
 void portal_name_path(const char *client, const char *volume_uuid, char tag[PORTAL_TAG_LEN + 1])

@@ -19,8 +19,6 @@ json_t *portals_select(json_t *locks);
 int portals_load(struct cluster *cl, json_t **by_host);
 /* report: NULL = the host has none. Why it takes no clients; NULL = it does. */
 const char *portal_explain(const json_t *report);
-/* False: one of them runs version 0.1.5, which knows neither generations nor machines. */
-bool portals_know_generations(json_t *by_host);
 
 /* A report lists paths by state, as texts of such tags without a separator. */
 void portal_name_path(const char *client, const char *volume_uuid, char tag[PORTAL_TAG_LEN + 1]);

@@ -104,12 +104,21 @@ static int await_portals(struct cluster *cl, const struct meta_volume *v)
 	}
 }
 
-int portals_check_versions(struct edit *e)
+int portals_check_versions(struct cluster *cl)
 {
 	json_auto_t *portals = NULL;
-	int err = cluster_open(e->cl, false) ?: portals_load(e->cl, &portals);
+	int err = portals_load(cl, &portals);
+	const char *host;
+	json_t *report;
 
-	e->has_old_portal = !portals_know_generations(portals);
+	json_object_foreach(portals, host, report)
+	{
+		if (GUARD(PORTAL_KNOWS_GENERATIONS, !json_object_get(report, "generations")))
+			return cluster_fail(cl, -EOPNOTSUPP,
+					    "the export service on host %s is too old: install the "
+					    "new packages there, and run \"xbd cluster upgrade\"",
+					    host);
+	}
 	return err;
 }
 

@@ -11,7 +11,6 @@ struct edit {
 	const struct client_request *r;
 	const struct meta_volume *v; /* NULL = all of the client's */
 	bool is_dry;
-	bool has_old_portal; /* new grants get no generation */
 	uint64_t serial;     /* of the record, afterwards */
 	uint64_t confirmed;  /* for edit_confirm: the serial that the hosts obey */
 	json_t *unconfirmed; /* a new reference: the hosts that must confirm a revocation, as keys
@@ -27,8 +26,8 @@ int edit_record(struct edit *e, edit_fn *edit);
 /* portals.c */
 /* Names the standbys of a volume that has none. Fails unless one of them has a portal. */
 int portals_prepare(struct cluster *cl, const struct meta_volume *v);
-/* Sets e->has_old_portal. */
-int portals_check_versions(struct edit *e);
+/* Fails if a portal is too old to keep out the connections of an earlier grant. */
+int portals_check_versions(struct cluster *cl);
 /* Waits briefly until they know the record with this serial. The others get a note. */
 void portals_await_grant(struct cluster *cl, const char *volume, const struct edit *e);
 /* Adds those that may have a path to the volume, as keys. */

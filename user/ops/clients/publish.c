@@ -59,15 +59,8 @@ int volume_publish(struct cluster *cl, const char *volume, const struct client_r
 		note_new_sharing(&op, r);
 	e.is_dry = false;
 	err = err ?: edit_record(&e, edit_add_client) ?: portals_prepare(cl, &op.v);
-	err = err ?: portals_check_versions(&e);
+	err = err ?: portals_check_versions(cl);
 	err = op_end(&op, err ?: edit_record(&e, edit_grant));
-	if (!err && e.has_old_portal)
-		cluster_note(
-			cl,
-			"warning: a host runs version 0.1.5, and would admit connections of an "
-			"earlier grant: "
-			"if client %s has had this volume, disconnect it there before you use it",
-			r->name);
 	if (!err)
 		portals_await_grant(cl, volume, &e);
 	return err;
@@ -77,7 +70,7 @@ static int revoke_access(struct cluster *cl, const struct meta_volume *v,
 			 const struct client_request *r, edit_fn *edit)
 {
 	struct edit e = {.cl = cl, .r = r, .v = v};
-	int err = portals_check_versions(&e) ?: edit_record(&e, edit);
+	int err = edit_record(&e, edit);
 
 	err = err ?: portals_await_revocation(&e);
 	json_decref(e.unconfirmed);

@@ -120,10 +120,8 @@ static void renew_generation(const struct edit *e, json_t *grant)
 {
 	json_t *all = json_object_get(grant, "generations");
 
-	if (e->has_old_portal || !GUARD(GRANT_HAS_GENERATION, true)) {
-		json_object_del(all, e->r->name);
+	if (!GUARD(GRANT_HAS_GENERATION, true))
 		return;
-	}
 	if (!all)
 		json_object_set_new(grant, "generations", all = json_object());
 	json_object_set_new(all, e->r->name, json_integer((json_int_t)e->serial));
@@ -216,8 +214,7 @@ int edit_rekey(struct edit *e, json_t *record)
 	int err = entry ? note_unconfirmed(e, record, entry) : fail_unknown(e);
 
 	/* Another machine gets the volumes, and the former one may get them back later. */
-	if (e->r->nqn && *get_text(entry, "nqn") && strcmp(e->r->nqn, get_text(entry, "nqn")) &&
-	    !e->has_old_portal)
+	if (e->r->nqn && *get_text(entry, "nqn") && strcmp(e->r->nqn, get_text(entry, "nqn")))
 		FOR_ITEMS (grant, json_object_get(record, "grants"))
 			if (meta_grant_find_client(grant, e->r->name) >= 0)
 				renew_generation(e, grant);

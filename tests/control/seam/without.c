@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Peers that are too old, as far as today's programs notice: see `without` in ../README.md. */
 #include "control/query/portals.h"
+#include "ops/mirror/request.h"
 #include "volume/private.h"
 #include "seam.h"
 
@@ -26,6 +27,13 @@ REPLACE(int, portals_load, struct cluster *cl, json_t **by_host)
 			json_object_del(report, "generations");
 	}
 	return err;
+}
+
+REPLACE(size_t, mirror_format_line, json_t *o, char *line)
+{
+	if (lacks("level"))
+		json_object_del(o, "level");
+	return REAL(mirror_format_line)(o, line);
 }
 
 REPLACE(json_t *, volume_handle_book, void *ctx, const json_t *req)

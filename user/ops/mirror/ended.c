@@ -6,7 +6,7 @@
 
 #define REPORT_S (30ull * 86400) /* then the other site counts as gone */
 
-/* 0: the intent is done with. An older release refuses the request until it is upgraded. */
+/* 0: the intent is done with. */
 static int report_end(struct peer *p, const struct meta_intent *i)
 {
 	struct xbd_book_mirror here, m = mirror_request_state(&i->uuid, i->name);
@@ -19,8 +19,6 @@ static int report_end(struct peer *p, const struct meta_intent *i)
 	memcpy(m.via, i->ended.via, sizeof(m.via) - 1);
 	err = peer_call(p, VERB_END, &m);
 	peer_close(p);
-	if (err == -EREMOTEIO && !p->level)
-		return -ERR_PEER_UNREACHABLE;
 	return err == -EACCES ? 0 : err;
 }
 

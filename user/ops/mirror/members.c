@@ -120,7 +120,7 @@ int members_append(struct side *s, struct xbd_book_mirror *m, const char *volume
 	return op_begin(&s->group.at[s->group.n++], s->cl, volume, 0);
 }
 
-/* Such owners drop the end of a record. The other site must follow the change, too. */
+/* An owner of 0.1.3 drops the end of a record, which says who joins, and reports no error. */
 static int check_versions(struct side *s)
 {
 	for (unsigned i = 0; s->state.role == XBD_ROLE_PRIMARY && i < s->state.count; i++) {
@@ -130,11 +130,12 @@ static int check_versions(struct side *s)
 		if (err)
 			return err;
 		if (m.peer_level < MIRROR_LEVEL)
-			return cluster_fail(s->cl, -EOPNOTSUPP,
-					    "the other site or the export of volume %s last ran a "
-					    "version of xbd with fixed mirrors: upgrade it, and "
-					    "run \"xbd mirror sync %s\"",
-					    s->state.volume[i], s->state.volume[0]);
+			return cluster_fail(
+				s->cl, -EOPNOTSUPP,
+				"an older version of xbd last wrote the mirror of volume "
+				"%s: restart its export if that is older, and run "
+				"\"xbd mirror sync %s\"",
+				s->state.volume[i], s->state.volume[0]);
 	}
 	return 0;
 }

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "control/query/daemons.h"
@@ -115,7 +116,11 @@ static int take_reply(struct peer *p, char *line)
 	bool is_valid = !xbd_uuid_parse(get_text(reply, "common"), &p->common) &&
 			!xbd_uuid_parse(get_text(reply, "next"), &p->next);
 
-	p->level = (uint32_t)json_integer_value(json_object_get(reply, "level"));
+	if (GUARD(MIRROR_PEER_LEVEL,
+		  (is_valid || *get_text(reply, "code")) && !json_object_get(reply, "level")))
+		return cluster_fail(p->side->cl, -EOPNOTSUPP,
+				    "xbd at the other site is too old: install the new packages on "
+				    "its hosts, and restart its daemons");
 	p->missing = (unsigned)json_integer_value(json_object_get(reply, "missing"));
 	p->linked = (enum link_result)json_integer_value(json_object_get(reply, "linked"));
 	snprintf(p->page, sizeof(p->page), "%s", get_text(reply, "snapshots"));
@@ -209,11 +214,6 @@ int peer_find_bases(struct peer *p, struct xbd_book_mirror m, unsigned volumes)
 
 int peer_create(struct peer *p)
 {
-	int err = peer_find_bases(p, p->side->state, ~0u);
-
-	if (err == -EREMOTEIO && !p->level) { /* an older release takes only new volumes */
-		peer_close(p);
-		err = 0;
-	}
-	return err ?: peer_call(p, VERB_CREATE, &p->side->state);
+	return peer_find_bases(p, p->side->state, ~0u)
+		       ?: peer_call(p, VERB_CREATE, &p->side->state);
 }

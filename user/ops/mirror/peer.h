@@ -37,7 +37,6 @@ struct peer {
 	char awaited[XBD_NAME_MAX + 1]; /* after -EAGAIN: the parent that a clone waits for */
 
 	/* From the last reply. */
-	uint32_t level;
 	unsigned missing; /* by index: volumes that have not joined there */
 	enum link_result linked;
 	char page[CATALOG_PAGE_TEXT];

@@ -151,10 +151,8 @@ static bool parse_state(const json_t *o, struct xbd_book_mirror *m)
 	m->retain = (uint32_t)get_number(o, "retain", 1, MIRROR_RETAIN_MAX, &is_valid);
 	m->limit = get_number(o, "limit", 0, INT64_MAX, &is_valid);
 	m->sent = get_number(o, "sent", 0, INT64_MAX, &is_valid);
-	if (json_object_get(o, "level")) {
-		m->peer_level = (uint32_t)get_number(o, "level", 0, UINT32_MAX, &is_valid);
-		m->peer_serial = get_number(o, "serial", 0, INT64_MAX, &is_valid);
-	}
+	m->peer_level = (uint32_t)get_number(o, "level", 0, UINT32_MAX, &is_valid);
+	m->peer_serial = get_number(o, "serial", 0, INT64_MAX, &is_valid);
 	return is_valid && !uuid_zero(&m->id) && is_round_of(m, &m->common.id) &&
 	       is_round_of(m, &m->next.id);
 }
@@ -189,6 +187,8 @@ int mirror_request_parse(const char *line, size_t len, struct mirror_request *ou
 	*out = (struct mirror_request){.state = {XBD_BOOK_MIRROR_MAGIC, XBD_ROLE_SECONDARY}};
 	if (is_valid && version != MIRROR_VERSION)
 		return -EOPNOTSUPP;
+	if (is_valid && !json_object_get(o, "level"))
+		return -EPROTONOSUPPORT;
 	out->takes_heartbeats = json_is_true(json_object_get(o, "heartbeats"));
 	while (out->verb < VERBS && strcmp(words[out->verb], get_text(o, "verb", &is_valid)))
 		out->verb++;

@@ -63,7 +63,8 @@ struct xbd_book_mirror mirror_request_state(const struct xbd_uuid *id, const cha
 json_t *mirror_request_encode(const struct mirror_request *r);
 /* Consumes a request or a reply, and returns the length of its line. */
 size_t mirror_format_line(json_t *o, char line[MIRROR_LINE_MAX]);
-/* The line is untrusted. 0, -EOPNOTSUPP for another version, or -EPROTO. */
+/* The line is untrusted. 0, -EOPNOTSUPP if its sender is too new, -EPROTONOSUPPORT if too old,
+ * or -EPROTO. */
 int mirror_request_parse(const char *line, size_t len, struct mirror_request *out);
 
 #endif

@@ -115,7 +115,7 @@ int round_run(struct peer *p)
 	err = err ?: side_find_round(s, &m.next); /* transmit_stream abandons one that is missing */
 	err = err < 0 ? err : peer_call(p, VERB_BEGIN, &m);
 	m.joining = s->absent;
-	m.peer_level = p->level;
+	m.peer_level = MIRROR_LEVEL;
 	err = err ?: series_send(p, &m);
 	m.index = 0;
 	err = err ?: peer_call(p, VERB_COMMIT, &m);

@@ -7,10 +7,9 @@
 #include "ops/mirror/peer.h"
 #include "sys/io/clock.h"
 
-#define NEAR_MS		 (MIRROR_SHORT_S * 1000ull) /* a job waits for a round that is this near */
-#define PAUSE_MS	 200
-#define SESSION_MS	 3600000 /* then a new connection picks up an upgrade of the other site */
-#define OLDER_SESSION_MS 30000	 /* the snapshots of users are not copied until then */
+#define NEAR_MS	   (MIRROR_SHORT_S * 1000ull) /* a job waits for a round that is this near */
+#define PAUSE_MS   200
+#define SESSION_MS 3600000 /* then a new connection picks up an upgrade of the other site */
 
 /* A time in the future is from another clock. After a promotion, the other site must hear of it. */
 uint64_t mirror_wait_ms(const struct xbd_book_mirror *m)
@@ -42,7 +41,7 @@ static bool is_connection_stale(const struct peer *p)
 		is_listed |= !strcmp(p->queue.command[i], p->route.command[p->login.host]);
 	return !is_listed || p->queue.n != p->route.n || peer_host_has_failed(p) ||
 	       (p->route.is_ssh && !p->login.is_shared && !p->login.is_denied) ||
-	       clock_now_ms() - p->connected_ms > (p->level ? SESSION_MS : OLDER_SESSION_MS);
+	       clock_now_ms() - p->connected_ms > SESSION_MS;
 }
 
 /* What other rounds find out about the site meanwhile counts for this one too. */

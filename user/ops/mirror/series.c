@@ -171,12 +171,12 @@ static int send_until(struct series *x, const struct book_block *last, unsigned 
 static int send_volume(struct peer *p, struct xbd_book_mirror *m, unsigned unsent)
 {
 	struct series x = {.p = p, .m = m, .op = &p->side->group.at[m->index]};
-	int err = p->level ? side_read_snapshots(x.op, &x.book) : 0;
+	int err = side_read_snapshots(x.op, &x.book);
 	const struct book_block *last = side_find_snapshot(&x.book, &m->next);
 
 	if (!err && last)
 		err = compare_catalogs(&x) ?: send_until(&x, last, unsent);
-	else if (!err) /* to an older release; it also abandons a round that is missing */
+	else if (!err) /* it abandons a round that is missing */
 		err = transmit_stream(p, m, MIRROR_SNAPSHOT(&m->next),
 				      uuid_zero(&m->common.id) ? NULL
 							       : MIRROR_SNAPSHOT(&m->common));

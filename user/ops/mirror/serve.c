@@ -78,6 +78,10 @@ static int read_request(struct server *v)
 		if (err == -EOPNOTSUPP)
 			return cluster_fail(v->side.cl, err,
 					    "its version of xbd is too old: upgrade it");
+		if (err == -EPROTONOSUPPORT)
+			return cluster_fail(v->side.cl, -EOPNOTSUPP,
+					    "xbd at the sending site is too old: install the new "
+					    "packages on its hosts, and restart its daemons");
 		return err ? cluster_fail(v->side.cl, err,
 					  "the input is not a request of \"xbd mirror\"")
 			   : 0;

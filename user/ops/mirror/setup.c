@@ -68,7 +68,7 @@ static int create_mirror(struct peer *p, const struct group_names *volumes,
 		mirror_report_ends(s->cl, s->state.via);
 	err = err ?: cluster_new_uuid(s->cl, &s->state.id) ?: check_unmirrored(s, 0);
 	err = err ?: peer_create(p) ?: check_unmirrored(s, 0);
-	s->state.peer_level = p->level;
+	s->state.peer_level = MIRROR_LEVEL;
 	FOR_EACH (op, s->group)
 		err = err ?: snapshot_prepare(op, &(bool){false});
 	return err ?: side_create(s);
@@ -103,12 +103,8 @@ static int join_mirror(struct peer *p, const struct group_names *volumes)
 			s->state.volume[0], mirror_role_words[s->state.role]);
 	mirror_report_ends(s->cl, s->state.via);
 	err = round_greet(p);
-	if (!err && !p->level)
-		return cluster_fail(
-			s->cl, -EOPNOTSUPP,
-			"the other site runs a version of xbd with fixed mirrors: upgrade it");
 	m = s->state;
-	m.peer_level = p->level;
+	m.peer_level = MIRROR_LEVEL;
 	err = err ?: side_store(s, m);
 	m = s->state;
 	for (unsigned i = 0; !err && i < volumes->n; i++)

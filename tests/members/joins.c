@@ -253,8 +253,22 @@ static bool play(const struct script *t, const unsigned *fuses, unsigned reboots
 	return world.kills > kills;
 }
 
+/* The refusal uses up neither the token nor the disks. */
+static void play_old_inviter(void)
+{
+	start_joins("an old inviter");
+	faults.has_old_inviter = true;
+	if (!run_join(&scripts->command, 0) || !strstr(world.why, "first upgrade that cluster") ||
+	    json_array_size(json_object_get(world.host->site.roster, "hosts")) != 2)
+		violation("an old inviter is not refused: %s", world.why);
+	faults.has_old_inviter = false;
+	join_two_disks();
+	end_joins();
+}
+
 void play_joins(void)
 {
+	play_old_inviter();
 	for (const struct script *t = scripts; t < scripts + sizeof(scripts) / sizeof(*scripts);
 	     t++) {
 		unsigned fuse = 1;

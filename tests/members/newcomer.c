@@ -456,9 +456,10 @@ static json_t *serve_join(struct request *r)
 
 	if (err)
 		return json_pack("{s:i, s:s}", "errno", -err, "error", s->cl.why);
-	return json_pack("{s:s, s:b, s:O, s:s, s:s}", "uuid", get_text(s->roster, "uuid"), "member",
-			 !!roster_find(s->roster, "key", world.newcomer->key), "roster", s->roster,
-			 "keys", keys, "ca_key", "x");
+	return json_pack("{s:s, s:b, s:O, s:s, s:s, s:s*}", "uuid", get_text(s->roster, "uuid"),
+			 "member", !!roster_find(s->roster, "key", world.newcomer->key), "roster",
+			 s->roster, "keys", keys, "ca_key", "x", "etcd",
+			 faults.has_old_inviter ? NULL : "");
 }
 
 /* The newcomer may die before its request is sent, or before the reply arrives. */

@@ -148,7 +148,7 @@ extern struct machine_faults {
 	int64_t flush_ns;
 	int register_error;	  /* of node_add() */
 	const char *failing_verb; /* of systemctl, for the agent; may be NULL */
-	bool lacks_etcd;
+	bool lacks_etcd, has_old_inviter;
 } faults;
 
 /* Also gives the file DISK_BYTES. */

@@ -124,6 +124,17 @@ static int check_other_cluster(struct join *j, const json_t *reply, const struct
 				   path);
 }
 
+/* Only 0.1.3 can be told from 0.1.6 here. Later releases name themselves in "xbd". */
+static int check_version(struct join *j, const json_t *reply)
+{
+	if (json_object_get(reply, "etcd"))
+		return 0;
+	return site_fail(j->s, -EOPNOTSUPP,
+			 "xbd on %s, which made the token, is too old: first upgrade that cluster, "
+			 "see \"Upgrading\" in xbd(7)",
+			 j->token->address);
+}
+
 static int check_all(struct join *j, bool *is_member)
 {
 	json_auto_t *reply = NULL;
@@ -133,7 +144,7 @@ static int check_all(struct join *j, bool *is_member)
 
 	j->request.probe_tcp = ports.tcp[0] >= 0 && ports.tcp[PORT_AGENT - PORT_PEER] >= 0;
 	j->request.probe_udp = ports.udp >= 0;
-	err = err ?: call_inviter(j, REQUEST_CHECK, &reply);
+	err = err ?: call_inviter(j, REQUEST_CHECK, &reply) ?: check_version(j, reply);
 	err = err ?: ports_check_udp(j->s, &ports, j->token->address, j->request.mtu);
 	ports_release(&ports);
 	if (!err && j->n->can_vote)

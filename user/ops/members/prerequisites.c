@@ -4,6 +4,7 @@
 #include <grp.h>
 #include <pwd.h>
 
+#include "base/version.h"
 #include "sys/io/loop.h"
 #include "ops/host/tree.h"
 
@@ -75,6 +76,6 @@ void prerequisites_describe(struct site *s, json_t *reply)
 {
 	struct etcd_members all;
 
-	if (!site_list_etcd(s, &all))
-		SET_FIELDS(reply, "{s:s}", "etcd", version_of_cluster(&all));
+	SET_FIELDS(reply, "{s:s, s:s}", "xbd", XBD_VERSION_TEXT, "etcd",
+		   site_list_etcd(s, &all) ? "" : version_of_cluster(&all));
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/guard.h"
+#include "base/version.h"
 
 #define TIME_MAX ((json_int_t)1 << 40)
 
@@ -87,8 +88,8 @@ json_t *request_pack(const struct request *r)
 		   role_names[r->role], "can_vote", r->can_vote, "replace", r->replace, "time",
 		   (json_int_t)r->time, "mtu", (int)r->mtu, "probe_tcp", r->probe_tcp, "probe_udp",
 		   r->probe_udp);
-	SET_FIELDS(o, "{s:s*, s:s*}", "rack", *r->rack ? r->rack : NULL, "zone",
-		   *r->zone ? r->zone : NULL);
+	SET_FIELDS(o, "{s:s, s:s*, s:s*}", "xbd", XBD_VERSION_TEXT, "rack",
+		   *r->rack ? r->rack : NULL, "zone", *r->zone ? r->zone : NULL);
 	return o;
 }
 

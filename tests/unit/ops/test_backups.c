@@ -138,6 +138,11 @@ static void a_volume_that_has_left_its_group_keeps_its_backups(void **state)
 	assert_false(series_is_expired(&(struct series){at, 3}, &at[0], (struct retention){1}));
 }
 
+static void the_age_of_a_retention_does_not_wrap_around(void **state)
+{
+	assert_true(series_plan_retention(9, 1u << 31, 1u << 30).age_s > UINT32_MAX);
+}
+
 static void a_manifest_names_no_file_outside_its_directory(void **state)
 {
 	struct backup b = {.time = 7, .n = 1, .at = {{"v", {{1}}, {{2}}, 700, 1ull << 30, true}}};
@@ -392,6 +397,7 @@ int main(void)
 		cmocka_unit_test(a_restore_takes_the_newest_backup_in_any_order),
 		cmocka_unit_test(a_volume_that_has_left_its_group_is_restored_only_if_wanted),
 		cmocka_unit_test(a_manifest_has_valid_fields_or_is_damaged),
+		cmocka_unit_test(the_age_of_a_retention_does_not_wrap_around),
 		cmocka_unit_test(a_manifest_names_no_file_outside_its_directory),
 		cmocka_unit_test(a_nightly_backup_runs_at_its_local_time),
 		cmocka_unit_test(summer_time_neither_adds_nor_skips_a_backup),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/backup/series.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -52,10 +53,12 @@ const struct backup *series_find_base(const struct series *s, uint32_t full_ever
 /* Half an interval allows for a run that starts late. */
 struct retention series_plan_retention(uint32_t retain, uint32_t full_every, uint32_t every_s)
 {
-	const uint64_t age_s = (uint64_t)(retain - 1) * full_every * every_s;
+	int64_t age_s; /* so that a time can be added to it */
 
 	XBD_ASSERT(retain && full_every);
-	return (struct retention){retain, age_s ? age_s - every_s / 2 : 0};
+	if (ckd_mul(&age_s, (uint64_t)(retain - 1) * full_every, every_s))
+		age_s = INT64_MAX;
+	return (struct retention){retain, age_s ? (uint64_t)age_s - every_s / 2 : 0};
 }
 
 static bool has_enough_chains(const struct series *s, const struct backup *b,

@@ -2,6 +2,7 @@
 /* Passes the caller's requests to the block layer, and defers their callbacks to a safe point. */
 #include <errno.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "serve/lib/private.h"
@@ -139,7 +140,7 @@ static int submit_vector(struct xbd_volume *v, enum blk_op op, const struct iove
 	if (iovcnt < 0 || (iovcnt && !iov))
 		return lib_fail(v, -EINVAL, "invalid vector of %d buffers", iovcnt);
 	for (int i = 0; i < iovcnt; i++)
-		if (__builtin_add_overflow(r.req.len, iov[i].iov_len, &r.req.len))
+		if (ckd_add(&r.req.len, r.req.len, iov[i].iov_len))
 			return lib_fail(v, -EINVAL, "the lengths of the buffers overflow");
 	return submit_request(v, &r, done, arg);
 }

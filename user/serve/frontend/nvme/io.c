@@ -4,6 +4,7 @@
  * Commands are issued in order; without a buffer the queue stalls.
  */
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -56,10 +57,8 @@ static enum nvme_status set_range(struct nvme_controller *c, struct blk_request 
 	uint32_t size = nvme_block_size(c->subsystem);
 	int err;
 
-	if (first > UINT64_MAX / size)
+	if (ckd_mul(&req->offset, first, size) || ckd_mul(&req->len, count, size))
 		return NVME_LBA_OUT_OF_RANGE;
-	req->offset = first * size;
-	req->len = count * size;
 	err = blk_check(&c->path.channel, req);
 	return !err ? NVME_SUCCESS : err == -EROFS ? NVME_WRITE_PROTECTED : NVME_LBA_OUT_OF_RANGE;
 }

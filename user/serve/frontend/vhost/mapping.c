@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -32,11 +33,12 @@ static struct sigaction old_action;
 /* From offset 0, because the offset need not be aligned to the file's page size. */
 bool vhost_mapping_open(int fd, struct vhost_mapping *m)
 {
-	uint64_t end = m->offset + m->size;
 	struct stat st;
+	uint64_t end;
 	uint8_t *base;
 
-	if (end < m->size || fstat(fd, &st) || !S_ISREG(st.st_mode) || (uint64_t)st.st_size < end)
+	if (ckd_add(&end, m->offset, m->size) || fstat(fd, &st) || !S_ISREG(st.st_mode) ||
+	    (uint64_t)st.st_size < end)
 		return false;
 	m->mapped = (end + (uint64_t)st.st_blksize - 1) / (uint64_t)st.st_blksize *
 		    (uint64_t)st.st_blksize;

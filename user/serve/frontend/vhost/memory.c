@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The guest's memory: its regions, address translation, and the dirty log for live migration. */
+#include <stdckdint.h>
+
 #include "base/minmax.h"
 #include "base/time.h"
 #include "serve/frontend/vhost/private.h"
@@ -22,10 +24,12 @@ const char *vhost_memory_add(struct vhost_device *d, const struct vhost_wire_reg
 {
 	struct vhost_region region = {
 		r->guest_addr, r->user_addr, {.size = r->size, .offset = r->mmap_offset}};
+	uint64_t end;
 
 	if (d->memory.count == VHOST_REGIONS_MAX)
 		return "too many memory regions";
-	if (!r->size || r->guest_addr + r->size < r->size || r->user_addr + r->size < r->size)
+	if (!r->size || ckd_add(&end, r->guest_addr, r->size) ||
+	    ckd_add(&end, r->user_addr, r->size))
 		return "a memory region is empty or wraps around";
 	if (!d->io->map(fd, &region.map))
 		return "a memory region cannot be mapped";

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* virtio-blk requests (virtio 1.2, section 5.2.6), from a descriptor chain to their status. */
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -41,10 +42,9 @@ static uint8_t submit(struct vhost_device *d, struct vhost_request *q, enum blk_
 		      uint64_t sector, uint64_t len)
 {
 	q->req.op = op;
-	q->req.offset = sector * VHOST_SECTOR;
 	q->req.len = len;
 	q->req.iov = q->chain.iov + (op == BLK_READ ? q->chain.readable : 0);
-	if (sector > UINT64_MAX / VHOST_SECTOR || len % VHOST_SECTOR ||
+	if (ckd_mul(&q->req.offset, sector, VHOST_SECTOR) || len % VHOST_SECTOR ||
 	    blk_check(&d->channel, &q->req))
 		return VIRTIO_BLK_S_IOERR;
 	blk_submit(&d->channel, &q->req);

@@ -12,10 +12,9 @@ static bool has_word(const char *const *list, const char *word, size_t len)
 /* By exclusion, so that a new verb is recorded unless somebody decides otherwise. */
 bool command_changes_cluster(const struct cmd_line *line)
 {
-	static const char *const nouns[] = {"backup",  "client",    "cluster",	"config",
-					    "key",     "manager",   "meta",	"mirror",
-					    "node",    "rebalance", "snapshot", "receive",
-					    "service", "site",	    "volume",	NULL};
+	static const char *const nouns[] = {"backup",	"client",  "cluster", "config", "key",
+					    "manager",	"meta",	   "mirror",  "node",	"rebalance",
+					    "snapshot", "receive", "site",    "volume", NULL};
 	static const char *const others[] = {"agent", "backup", "check",  "copy",  "info", "list",
 					     "load",  "new",	"offset", "probe", "run",  "serve",
 					     "show",  "status", "verify", NULL};
@@ -59,7 +58,6 @@ bool command_has_changed(const struct cli *c)
 					      CMD_cluster_upgrade,
 					      CMD_config_set,
 					      CMD_config_unset,
-					      CMD_manager,
 					      CMD_manager_pause,
 					      CMD_manager_resume,
 					      CMD_node_add,

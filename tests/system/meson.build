@@ -41,7 +41,7 @@ system_tests = [
     ['full', 1600, ['alone', 'packages'], 'nvme_clients_reboot_and_lose_networks_6.1',
         'nvme_clients_outlive_faults', ['6.1', 'strays', 'absent_cluster', 'two_networks', 'reboots']],
     ['full', 2500, ['packages', 'releases', 'server'], 'igb_links_stay_up'],
-    ['full', 300, ['packages'], 'csi_exports_run_only_where_attached'],
+    ['full', 300, ['packages'], 'the_service_opens_a_volume_with_the_csi_key'],
     ['full', 1900, ['alone', 'packages'], 'volumes_follow_their_pods'],
     ['full', 1600, ['packages', 'releases'], 'released_kubernetes_manifests_are_replaced'],
     ['full', 1600, ['packages', 'server'], 'a_service_follows_its_volume_6.12', 'a_service_follows_its_volume', ['6.12']],

@@ -234,7 +234,7 @@ int owner_record_silent(struct owner *o, const struct meta_volume *v)
 static bool lacks_replica(const struct copies *c)
 {
 	FOR_ALL_SLOTS (c->v, s, k)
-		if (c->of[s][k].says && !c->of[s][k].held)
+		if (c->of[s][k].here && !c->of[s][k].held)
 			return true;
 	return false;
 }

@@ -49,8 +49,6 @@ const char *owner_explain(int err)
 	case -E2BIG:
 		return "it has too many shards for snapshots: see \"Limits of snapshots\" in "
 		       "xbd(7)";
-	case -EPROTONOSUPPORT:
-		return "a node runs a version of xbd without snapshots: upgrade it";
 	case -XBD_EFORMAT:
 		return "a newer version of xbd has written its snapshot catalog: upgrade the "
 		       "exporting host";

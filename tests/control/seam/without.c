@@ -15,6 +15,16 @@ static json_t *refuse(void)
 	return json_pack("{s:s}", "error", "unknown request");
 }
 
+/* The names in serve/node/private.h collide with those of the commands. */
+void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
+
+REPLACE(void, node_administer, void *ctx, const struct xbd_hdr *request, struct xbd_info *info)
+{
+	REAL(node_administer)(ctx, request, info);
+	if (lacks("revisions"))
+		info->flags &= ~XBD_INFO_REVISES;
+}
+
 REPLACE(int, portals_load, struct cluster *cl, json_t **by_host)
 {
 	int err = REAL(portals_load)(cl, by_host);

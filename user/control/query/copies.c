@@ -17,12 +17,10 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 
 	*c = (struct copy){
 		.here = !(info->flags & XBD_INFO_FAILED),
-		.says = info->flags & XBD_INFO_SHARD,
 		.held = info->flags & XBD_INFO_HELD,
 		.owned = info->flags & XBD_INFO_OWNED,
 		.closed = info->flags & XBD_INFO_CLOSED,
 		.unheard = info->promised > 1 && info->quiet_ms >= info->alive_ms,
-		.has_state = info->flags & XBD_INFO_STATES,
 		.is_joining = info->flags & XBD_INFO_JOINING,
 		.counted = info->flags & XBD_INFO_USED,
 		.damaged = info->flags & XBD_INFO_DAMAGED,
@@ -170,8 +168,7 @@ static void ask_records(struct ask *a, const struct nodes *nodes, struct copies 
 	for (uint32_t i = 0; i < c->v->nshards; i++) {
 		drop_duplicates(c, nodes, i);
 		for (uint32_t k = 0; k < XBD_SLOTS; k++)
-			if (c->of[i][k].has_state && c->of[i][k].held &&
-			    (misses_replica(c, i) || may_be_damaged(c, i)))
+			if (c->of[i][k].held && (misses_replica(c, i) || may_be_damaged(c, i)))
 				add_call(a, nodes, (struct call_tag){c, i, k}, XBD_T_STATE);
 	}
 }
@@ -281,7 +278,7 @@ static bool is_dropped(const struct copies *c, uint32_t shard)
 
 		if (node_in(c->v, shard, k)[0] && !(c->v->shards[shard].joining >> k & 1)) {
 			members++;
-			dropped += one->here && one->says && !one->held;
+			dropped += one->here && !one->held;
 		}
 	}
 	return dropped * 2 >= members;
@@ -320,7 +317,7 @@ uint8_t copies_find_adding(const struct copies *c, uint32_t shard)
 	    rec_wanted_replicas(rec) > rec->n)
 		return slots;
 	META_MEMBERS (s, k)
-		if (c->of[shard][k].says && !c->of[shard][k].held && uuid_zero(&rec->member[k]))
+		if (c->of[shard][k].here && !c->of[shard][k].held && uuid_zero(&rec->member[k]))
 			return (uint8_t)(1u << k);
 	return 0;
 }
@@ -335,11 +332,9 @@ unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slo
 		const struct copy *copy = &c->of[shard][k];
 		/* a store that joins does not count yet */
 		bool member = node_in(c->v, shard, k)[0] && !(c->v->shards[shard].joining >> k & 1);
-		/* the oldest nodes do not report what they hold */
-		bool may_hold = copy->held || (copy->here && !copy->says);
 
 		listed += member;
-		if (rec->n ? may_hold && rec_names(rec, &copy->name) : member)
+		if (rec->n ? copy->held && rec_names(rec, &copy->name) : member)
 			*slots |= (uint8_t)(1u << k);
 	}
 	return rec->n ? rec->n + (unsigned)rec_has_witness(rec) : listed;
@@ -371,27 +366,12 @@ static bool is_free(const struct copies *c, const struct copy *copy)
 	       (copy->quiet_ms >= patience_ms(c) && !awaits_idle_owner(copy));
 }
 
-static int explain_silence(const struct copies *c, struct cluster *cl, uint32_t shard,
-			   unsigned here, unsigned votes)
-{
-	if (here <= votes / 2)
-		return cluster_fail(
-			cl, -ENOTCONN,
-			"volume %s cannot be opened: only %u of the %u node%s of shard %u respond",
-			c->v->name, here, votes, PLURAL(votes), c->v->shards[shard].id);
-	return cluster_fail(
-		cl, -EOPNOTSUPP,
-		"nodes of volume %s run an older version of xbd that does not report whether the "
-		"volume is in use: upgrade them, or export the volume on this host",
-		c->v->name);
-}
-
 /* A host that uses the shard has a majority of its stores, which has a store in common with any
  * other majority. */
 static int check_majority(const struct copies *c, struct cluster *cl, uint32_t shard)
 {
 	uint8_t voters;
-	unsigned votes = copies_find_voters(c, shard, &voters), here = 0, say = 0, free = 0;
+	unsigned votes = copies_find_voters(c, shard, &voters), here = 0, free = 0;
 
 	for (uint32_t k = 0; k < XBD_SLOTS; k++) {
 		const struct copy *copy = &c->of[shard][k];
@@ -399,14 +379,16 @@ static int check_majority(const struct copies *c, struct cluster *cl, uint32_t s
 		if (!(voters >> k & 1))
 			continue;
 		here += copy->here;
-		say += copy->here && copy->says;
-		free += copy->here && copy->says && is_free(c, copy);
+		free += copy->here && is_free(c, copy);
 	}
 	if (copies_are_superseded(c, shard))
 		return cluster_fail(cl, -ENOTCONN, "volume %s: %s", c->v->name,
 				    FINDING_LINE(VOLUME_SUPERSEDED, 0));
-	if (GUARD(FREE_MAJORITY, say <= votes / 2))
-		return explain_silence(c, cl, shard, here, votes);
+	if (GUARD(FREE_MAJORITY, here <= votes / 2))
+		return cluster_fail(
+			cl, -ENOTCONN,
+			"volume %s cannot be opened: only %u of the %u node%s of shard %u respond",
+			c->v->name, here, votes, PLURAL(votes), c->v->shards[shard].id);
 	if (!GUARD(FREE_QUIET, free <= votes / 2))
 		return 0;
 	return cluster_fail(cl, -EAGAIN,
@@ -468,7 +450,7 @@ bool copies_lacks(const struct copies *c, uint32_t shard, uint32_t slot)
 {
 	const struct copy *copy = &c->of[shard][slot];
 
-	if (!copy->here || !copy->says || slot == XBD_SLOT_WITNESS)
+	if (!copy->here || slot == XBD_SLOT_WITNESS)
 		return false;
 	if (!copy->held || copy->is_joining || copy->lacks_history || copy->has_stray_cuts)
 		return true;

@@ -15,14 +15,12 @@
 
 /* One replica, or the witness. */
 struct copy {
-	bool here;	 /* its node has answered ... */
-	bool says;	 /* ... and knows this question; older versions do not */
+	bool here;	 /* its node has answered */
 	bool held;	 /* the store holds the shard */
 	bool owned;	 /* a host has it open */
 	bool closed;	 /* the last host has closed it */
 	bool unheard;	 /* it had an owner once, and has heard none since the store started */
-	bool has_state;	 /* its node answers STATE */
-	bool has_record; /* ... and has done so */
+	bool has_record; /* its node has replied to STATE */
 	bool has_alias;
 	bool is_joining; /* XBD_INFO_JOINING */
 	bool counted;	 /* its node says `used` and `damaged` */
@@ -97,7 +95,7 @@ unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slo
 /*
  * Is the volume free, so that it can be opened without taking it from a host? 0, or with a reason:
  * -EBUSY: a host has it open; -EAGAIN: one had it until a moment ago and did not close it;
- * -ENOTCONN: too few nodes answer; -EOPNOTSUPP: too many run a version that cannot tell.
+ * -ENOTCONN: too few nodes answer.
  */
 int copies_check_free(const struct copies *c, struct cluster *cl);
 /* May an idle host have it open that the stores have not heard since they started? */

@@ -12,7 +12,7 @@
 
 /*
  * Are two INFO replies, received within window_ms, from different daemons with one store UUID?
- * Uptime covers older versions, which send no start ID, and VMs cloned with their memory.
+ * Uptime covers VMs cloned with their memory.
  */
 static bool is_cloned(const struct wire_call *a, const struct wire_call *b, uint64_t window_ms)
 {

@@ -51,7 +51,7 @@ bool lost_leaves_data(const struct nodes *lost, const struct copies *copies)
 static bool may_be_held(const struct copies *c, uint32_t shard)
 {
 	for (const struct copy *copy = c->of[shard]; copy < c->of[shard] + XBD_REPLICAS_MAX; copy++)
-		if (copy->held || (copy->here && !copy->says))
+		if (copy->held)
 			return true;
 	return false;
 }

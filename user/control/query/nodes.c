@@ -251,8 +251,7 @@ void node_bind(struct cluster *cl, const struct meta_node *n, bool bind)
 void nodes_adopt(struct cluster *cl, const struct nodes *nodes)
 {
 	for (size_t i = 0; nodes->live && i < nodes->n; i++)
-		if (node_works(&nodes->live[i]) && nodes->live[i].info.flags & XBD_INFO_BINDS &&
-		    uuid_zero(&nodes->live[i].info.cluster))
+		if (node_works(&nodes->live[i]) && uuid_zero(&nodes->live[i].info.cluster))
 			node_bind(cl, &nodes->node[i], true);
 }
 
@@ -273,17 +272,6 @@ int node_check_store(struct cluster *cl, const struct meta_node *n, const struct
 		return cluster_fail(cl, -XBD_EFAILED, "%s",
 				    FINDING_LINE(NODE_DISK_HUNG, .node = n->name));
 	return 0;
-}
-
-int node_check_version(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info,
-		       const struct meta_volume *v)
-{
-	if (!v->has_book || info->flags & XBD_INFO_BOOKS)
-		return 0;
-	return cluster_fail(cl, -EOPNOTSUPP,
-			    "node %s (%s) runs a version of xbd that supports neither encryption "
-			    "nor snapshots, which volume %s needs: upgrade it",
-			    n->name, n->addr, v->name);
 }
 
 struct meta_member node_member(const struct meta_node *n)

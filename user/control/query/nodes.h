@@ -91,9 +91,6 @@ struct wire_call node_info_call(const struct meta_node *n, uint32_t shard);
 int node_query(struct cluster *cl, const struct meta_node *n, struct xbd_info *info);
 /* Fails if the reply is from another store than the registered one, or its disk has failed. */
 int node_check_store(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info);
-/* Fails if the volume has a book, and the node's version does not support that. */
-int node_check_version(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info,
-		       const struct meta_volume *v);
 /* The node as a member of a shard. */
 struct meta_member node_member(const struct meta_node *n);
 /* The witness of a volume, and whether it is changing. NULL = it has none that is registered. */

@@ -118,7 +118,7 @@ static enum last_owner find_last_owner(struct cluster *cl, const struct copies *
 	bool is_left_open = take_over_was_left_open(c) && !meta_is_hidden(c->v);
 	enum last_owner local;
 
-	if (stores == -EOPNOTSUPP || stores == -ENOTCONN)
+	if (stores == -ENOTCONN)
 		return OWNER_UNREPORTED;
 	if (!stores && !is_left_open)
 		return OWNER_NONE;

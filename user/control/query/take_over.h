@@ -34,7 +34,7 @@ enum last_owner {
 /*
  * Pure. `stores` is the result of copies_check_free(). 0: the volume may be opened. -EBUSY: another
  * host owns it; -XBD_EINUSE: a process on this host does; -EAGAIN: the last owner may still return;
- * -EHOSTDOWN: it is never fenced; -ENOTCONN: too few nodes can tell yet; -EOPNOTSUPP: or ever.
+ * -EHOSTDOWN: it is never fenced; -ENOTCONN: too few nodes can tell yet.
  */
 int take_over_decide(enum opener opener, enum last_owner owner, int stores);
 /* Finds the last owner, and decides, with cl->why. */

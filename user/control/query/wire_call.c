@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/uuid.h"
 #include "sys/config/uuid.h"
 #include "control/meta/lock.h"
@@ -153,6 +154,8 @@ static void take_answer(struct wire_call *c, const struct xbd_msg *m, uint8_t ke
 	c->ver2 = m->h.ver2;
 	c->commit = m->h.commit;
 	c->err = 0;
+	if (c->answer == XBD_T_INFO_R && GUARD(NODE_VERSION, xbd_info_is_too_old(&c->info)))
+		c->err = -EOPNOTSUPP;
 }
 
 /* False = nothing is left to read; errno says why. m->h.type is 0 after an invalid packet. */
@@ -357,6 +360,9 @@ const char *wire_call_error(const struct wire_call *c)
 		       "node.allow admit this host";
 	case -ECONNREFUSED:
 		return "is unreachable: no xbdd is listening at this address and port";
+	case -EOPNOTSUPP:
+		return "runs a version before 0.1.6: on its host, stop all daemons of xbd, install "
+		       "this version, and start them";
 	default:
 		return xbd_strerror(c->err);
 	}

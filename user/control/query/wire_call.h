@@ -59,8 +59,9 @@ struct wire_call {
 
 /*
  * Do all of them; n <= WIRE_CALLS_MAX. The outcome of each is in its err. Only answers signed with
- * the key of the question count. The locks held in `locks`, which may be NULL, do not expire.
- * Once stop_fd, which may be NULL, is readable, the calls time out within half a second.
+ * the key of the question count. INFO fails with -EOPNOTSUPP if the node is too old. The locks held
+ * in `locks`, which may be NULL, do not expire. Once stop_fd, which may be NULL, is readable, the
+ * calls time out within half a second.
  */
 struct meta;
 void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,

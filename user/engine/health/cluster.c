@@ -122,6 +122,8 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 	enum finding_code code =
 		n->rejects_key ? FINDING_NODE_KEY_MISMATCH : node_state_code(n->state);
 
+	if (n->is_too_old)
+		code = FINDING_NODE_TOO_OLD;
 	if (code == FINDING_NODE_DOWN && n->witness)
 		code = FINDING_WITNESS_DOWN;
 	if (code == FINDING_STORE_REPLACED && n->renamed)

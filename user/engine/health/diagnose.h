@@ -72,8 +72,8 @@ enum finding_code node_state_code(enum node_state state);
 struct node_view {
 	const char *name, *address;
 	enum node_state state;
-	const char *why;  /* NODE_UNKNOWN and NODE_NO_ANSWER */
-	bool rejects_key; /* NODE_UNKNOWN; otherwise this host cannot read its key */
+	const char *why;	      /* NODE_UNKNOWN and NODE_NO_ANSWER */
+	bool rejects_key, is_too_old; /* NODE_UNKNOWN; otherwise this host cannot read its key */
 	bool witness, hung;
 	bool renamed;	      /* NODE_OTHER_STORE: the same store, after a loss of metadata */
 	unsigned opened;      /* NODE_OPENING: percent */
@@ -108,7 +108,7 @@ struct volume_view {
 	bool owned, superseded;
 	bool lacks_data; /* a shard has its majority, but no complete replica */
 	bool damaged;	 /* VOLUME_DAMAGED is reported */
-	char owner[46];	 /* its IP address; "" = none, or the nodes are too old to report it */
+	char owner[46];	 /* its IP address; "" = none, or not known */
 };
 
 struct volume_views {

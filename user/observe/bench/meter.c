@@ -11,7 +11,7 @@
 
 static void add_sample(struct meter *m, const struct xbd_info *info)
 {
-	if (!(info->flags & XBD_INFO_LOAD)) /* an older release */
+	if (!(info->flags & XBD_INFO_LOAD)) /* its store has failed */
 		return;
 	if (m->boot != info->boot)
 		*m = (struct meter){.boot = info->boot};

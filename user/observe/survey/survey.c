@@ -46,7 +46,7 @@ static bool misses_owner(const struct copy *copy, const struct volume_view *view
 	       copy->quiet_ms >= COPIES_REST_MS;
 }
 
-/* A replica that responds holds the acknowledged writes, or is too old to tell. */
+/* A replica that responds holds the acknowledged writes. */
 static bool has_data(const struct copies *c, uint32_t shard)
 {
 	const struct xbd_record *rec = &c->record[shard];
@@ -57,7 +57,7 @@ static bool has_data(const struct copies *c, uint32_t shard)
 		bool counts = rec->n ? rec->d_mask >> k & 1 && !copy->is_joining
 				     : copy->synced || !copy->is_joining;
 
-		if (copy->here && (!copy->says || (copy->held && counts)))
+		if (copy->here && copy->held && counts)
 			return true;
 	}
 	return false;
@@ -81,10 +81,9 @@ static struct replica_count count_shard(const struct copies *c, uint32_t shard,
 			continue;
 		n.wanted++;
 		n.up += copy->here && !misses_owner(copy, view);
-		n.complete +=
-			copy->here && (copy->held || !copy->says) && !copies_lacks(c, shard, k);
+		n.complete += copy->here && copy->held && !copies_lacks(c, shard, k);
 	}
-	n.wanted += witness->here && witness->says && !witness->held; /* it has yet to join */
+	n.wanted += witness->here && !witness->held; /* it has yet to join */
 	n.room = n.wanted; /* check_space() reports those that have none */
 	n.up += witness->here && !misses_owner(witness, view);
 	n.served = voting > n.votes / 2 && !copies_are_superseded(c, shard) &&
@@ -137,7 +136,7 @@ static void check_replicas(struct survey *s, const struct copies *c, const struc
 							 : c->v->shards[i].member[k].node,
 				   node))
 				continue;
-			missing += copy->here && copy->says && !copy->held;
+			missing += copy->here && !copy->held;
 			behind += copy->held && copies_lacks(c, i, k);
 			quiet_ms = misses_owner(copy, view) ? copy->quiet_ms : quiet_ms;
 			history += copy->lacks_history || copy->has_stray_cuts;

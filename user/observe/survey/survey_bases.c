@@ -34,7 +34,7 @@ static bool is_suspect(const struct copies *all, size_t n, const struct copies *
 static bool is_blank(const struct copies *c)
 {
 	META_MEMBERS (c->v->shards, k)
-		if (!c->of[0][k].here || !c->of[0][k].says || c->of[0][k].held)
+		if (!c->of[0][k].here || c->of[0][k].held)
 			return false;
 	return true;
 }

@@ -27,10 +27,12 @@ struct node_view survey_node(const struct survey *s, size_t i)
 				 .address = n->addr,
 				 .why = live->why,
 				 .rejects_key = !s->no_key && live->err == -EKEYREJECTED,
+				 .is_too_old = live->err == -EOPNOTSUPP,
 				 .witness = n->witness,
 				 .clone_at = live->clone_at};
 
-	view.state = s->no_key || view.rejects_key ? NODE_UNKNOWN : NODE_NO_ANSWER;
+	view.state =
+		s->no_key || view.rejects_key || view.is_too_old ? NODE_UNKNOWN : NODE_NO_ANSWER;
 	if (live->err == -EINPROGRESS) {
 		view.state = NODE_OPENING;
 		view.opened = live->opened;
@@ -138,7 +140,7 @@ static void find_signs_of_life(struct survey *s)
 		struct node_view n = survey_node(s, i);
 
 		h = find_node_host(s, i);
-		if (h && n.state == NODE_UNKNOWN && !n.rejects_key)
+		if (h && n.state == NODE_UNKNOWN && !n.rejects_key && !n.is_too_old)
 			h->is_surveyed = false;
 		else if (h && n.state != NODE_NO_ANSWER)
 			h->responds = true;

@@ -40,24 +40,6 @@ struct claim balance_claim(const struct balance_step *s)
 			      s->why == PLACE_REASON_CANCEL ? 0 : s->bytes / XBD_BLOCK_SIZE};
 }
 
-/* Older nodes tell only their total: their shards are taken for alike. */
-static uint32_t estimate_data(const struct cluster_view *w, const struct place_shard *s)
-{
-	uint64_t most = 0;
-	bool known = false;
-
-	for (uint32_t k = 0; k < s->copies; k++) {
-		const struct place_store *at = &w->stores[s->store[k]];
-
-		if (!w->nodes.live[s->store[k]].here || !at->used)
-			continue;
-		known = true;
-		most = max_u64(most,
-			       (uint64_t)((unsigned __int128)s->blocks * at->filled / at->used));
-	}
-	return known ? (uint32_t)min_u64(most, s->blocks) : s->blocks;
-}
-
 /* False = a node is not known. */
 static bool describe_shard(const struct cluster_view *w, const struct copies *c,
 			   struct place_shard *out)
@@ -89,10 +71,8 @@ static bool describe_shard(const struct cluster_view *w, const struct copies *c,
 		out->has[out->copies] = (uint32_t)min_u64(copy->used + copy->kept, UINT32_MAX);
 		out->store[out->copies++] = (uint32_t)(n - w->nodes.node);
 	}
-	out->witness_lacks =
-		witness->here && witness->says && !witness->held && !out->witness_leaves;
-	out->data = used < 0 ? estimate_data(w, out)
-			     : (uint32_t)min_u64((uint64_t)used + kept, UINT32_MAX);
+	out->witness_lacks = witness->here && !witness->held && !out->witness_leaves;
+	out->data = used < 0 ? out->blocks : (uint32_t)min_u64((uint64_t)used + kept, UINT32_MAX);
 	out->reserved = c->v->thin ? 0 : out->blocks - (uint32_t)min_u64(out->blocks, out->data);
 	return true;
 }
@@ -156,7 +136,7 @@ static bool has_vanished_shard(const struct copies *c)
 		bool may_exist = false;
 
 		META_MEMBERS (&c->v->shards[i], k)
-			may_exist |= !c->of[i][k].here || !c->of[i][k].says || c->of[i][k].held;
+			may_exist |= !c->of[i][k].here || c->of[i][k].held;
 		if (!may_exist)
 			return true;
 	}

@@ -50,9 +50,7 @@ static int check_target(struct move *m)
 	int err = nodes_check_unique(cl, &m->op.nodes, to) ?: node_query(cl, to, &info);
 
 	if (!err)
-		err = GUARD(MOVE_TARGET_STORE, node_check_store(cl, to, &info))
-			      ?: GUARD(MOVE_NODE_VERSION,
-				       node_check_version(cl, to, &info, &m->op.v));
+		err = GUARD(MOVE_TARGET_STORE, node_check_store(cl, to, &info));
 	m->r->blames_target = err;
 	if (err || !m->is_manual) /* the planner goes by real use */
 		return err;

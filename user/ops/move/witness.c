@@ -139,8 +139,7 @@ static int check_node(struct op *op, const struct meta_node *n)
 	struct xbd_info info;
 
 	return nodes_check_unique(op->cl, &op->nodes, n) ?: node_query(op->cl, n, &info)
-		       ?: node_check_store(op->cl, n, &info)
-		       ?: node_check_version(op->cl, n, &info, &op->v);
+		       ?: node_check_store(op->cl, n, &info);
 }
 
 static int record_witness(struct op *op, const struct meta_node *n)

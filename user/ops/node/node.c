@@ -347,7 +347,7 @@ static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed
 	take_info(n, &info);
 	err = check_info(cl, n, &info, rebuilds) ?: ensure_cluster(cl);
 	err = err ?: store_node(cl, n, allowed);
-	if (!err && info.flags & XBD_INFO_BINDS && uuid_zero(&info.cluster))
+	if (!err && uuid_zero(&info.cluster))
 		node_bind(cl, n, true);
 	claim_release(cl, &list);
 	return err;

@@ -75,11 +75,10 @@ static int check_nodes(struct rebuild *r)
 	for (size_t i = 0; i < r->nodes.n; i++) {
 		const struct meta_node *n = &r->nodes.node[i];
 		const struct node_live *live = &r->nodes.live[i];
-		const char *why =
-			!live->answers ? live->why
-			: live->info.flags & XBD_INFO_STATES
-				? "has stopped responding"
-				: "runs an older version of xbd that cannot list its shards";
+		const char *why = !live->answers ? live->why
+				  : live->info.flags & XBD_INFO_FAILED
+					  ? "is out of service after a disk error"
+					  : "has stopped responding";
 
 		if (!r->holdings.silent[i] || is_stand_in(n))
 			continue;

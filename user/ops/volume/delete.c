@@ -77,7 +77,7 @@ static uint64_t count_held(const struct copies *c)
 	uint64_t n = 0;
 
 	FOR_ALL_SLOTS (c->v, i, k)
-		n += !c->of[i][k].here || c->of[i][k].held || !c->of[i][k].says;
+		n += !c->of[i][k].here || c->of[i][k].held;
 	return n;
 }
 

@@ -204,11 +204,11 @@ static int find_first_epoch(struct cluster *cl, uint32_t *epoch)
 		*epoch = (uint32_t)max_u64(*epoch, live->info.ended + 1);
 		if (!(live->info.flags & XBD_INFO_REUSES))
 			err = cluster_fail(
-				cl, live->answers ? -EOPNOTSUPP : -ENOTCONN,
+				cl, -ENOTCONN,
 				"all shard numbers are allocated; reusing those of deleted "
 				"volumes requires all nodes, but node %s (%s) %s",
 				now.node[i].name, now.node[i].addr,
-				live->answers ? "runs an older version of xbd" : live->why);
+				live->answers ? "is out of service after a disk error" : live->why);
 		else if (*epoch >= EPOCH_READ_ONLY)
 			err = cluster_fail(
 				cl, -ENOSPC,

@@ -34,7 +34,7 @@ static int explain_absence(struct cluster *cl, const struct meta_node *n,
 		(void)node_check_store(cl, n, &live->info);
 	else
 		cluster_fail(cl, -ENOTCONN, "node %s (%s) %s", n->name, n->addr, live->why);
-	return live->err == -EKEYREJECTED ? live->err : -ENOTCONN;
+	return live->err == -EKEYREJECTED || live->err == -EOPNOTSUPP ? live->err : -ENOTCONN;
 }
 
 void shards_note_absent(struct op *op, uint32_t first, const char *consequence)
@@ -93,10 +93,6 @@ int shards_check_create(struct op *op, uint32_t first)
 
 			if (i >= 0)
 				err = nodes_check_unique(op->cl, &op->nodes, &op->nodes.node[i]);
-			if (!err && is_usable(op, i))
-				err = GUARD(CREATE_NODE_VERSION,
-					    node_check_version(op->cl, &op->nodes.node[i],
-							       &op->nodes.live[i].info, &op->v));
 		}
 	}
 	return err;

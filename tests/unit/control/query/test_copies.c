@@ -29,7 +29,6 @@ static int setup(void **state)
 	for (unsigned i = 0; i < 3; i++) {
 		snprintf(shard.member[i].node, sizeof(shard.member[i].node), "n%u", i);
 		copy[0][i] = (struct copy){.here = true,
-					   .says = true,
 					   .held = true,
 					   .closed = true,
 					   .name = {{(uint8_t)(i + 1)}},
@@ -89,8 +88,6 @@ static void restarted_stores_wait_for_an_idle_owner(void **state)
 
 static void only_a_majority_can_say_that_a_volume_is_free(void **state)
 {
-	copy[0][0].says = copy[0][1].says = false;
-	assert_int_equal(copies_check_free(&copies, &cl), -EOPNOTSUPP);
 	copy[0][0].here = copy[0][1].here = false;
 	assert_int_equal(copies_check_free(&copies, &cl), -ENOTCONN);
 	snprintf(shard.member[3].node, sizeof(shard.member[3].node), "n3");

@@ -272,6 +272,16 @@ static void what_cannot_be_queried_is_unknown(void **state)
 	assert_health(l, FINDING_NODE_KEY_MISMATCH, HEALTH_UNKNOWN);
 }
 
+static void a_node_that_is_too_old_is_not_called_down(void **state)
+{
+	const struct node_view node = {
+		.name = "a", .state = NODE_UNKNOWN, .is_too_old = true, .why = "", .clone_at = ""};
+	struct findings l = {0};
+
+	diagnose_node(&l, &node, HEALTH_DEGRADED);
+	assert_health(l, FINDING_NODE_TOO_OLD, HEALTH_DEGRADED);
+}
+
 static void a_stale_socket_is_as_severe_as_its_effect(void **state)
 {
 	static const char node[] = "[" FAILED("node", "a", ECONNREFUSED) "]";
@@ -385,6 +395,7 @@ int main(void)
 		cmocka_unit_test(test_addresses),
 		cmocka_unit_test(a_repair_says_how_long_it_takes),
 		cmocka_unit_test(what_cannot_be_queried_is_unknown),
+		cmocka_unit_test(a_node_that_is_too_old_is_not_called_down),
 		cmocka_unit_test(a_stale_socket_is_as_severe_as_its_effect),
 		cmocka_unit_test(a_remedy_depends_on_the_code_and_not_the_text),
 		cmocka_unit_test(a_daemon_reports_its_own_findings),

@@ -15,7 +15,7 @@ use_release() {
 
 # Its packages are in $released/packages. The ceiling hides this repository, which ignores the release's source.
 package_release() {
-	# shellcheck source=scripts/common.bash
+	# shellcheck source=/dev/null disable=SC2154
 	DEB_CFLAGS_APPEND=$(. "$tree/scripts/common.bash" && echo "$release_cflags") DEB_BUILD_OPTIONS=noopt \
 		GIT_CEILING_DIRECTORIES=$(realpath "$build") XBD_BUILD=$released \
 		"$released.source/scripts/package" >"$tmp/log" 2>&1 || fail "no packages of the release: $(tail -n 30 "$tmp/log")"

@@ -83,7 +83,7 @@ check_version() {
 		[[ -z $packages || -n $(compgen -G "$packages/${name}_*.deb") ]] || unfit "$1" "it has $name, which $packages lacks"
 	done
 	if dpkg --compare-versions "$(fact "$1" version)" gt "$version"; then
-		unfit "$1" "it has the later version $(fact "$1" version): see \"Downgrading\" in xbd(7)"
+		unfit "$1" "it has the later version $(fact "$1" version): deploy that version or a later one"
 	elif [[ $(fact "$1" member | wc -l) -gt $2 && $(fact "$1" version) != "$version" ]]; then
 		unfit "$1" "this upgrades it from $(fact "$1" version): name all hosts of its cluster: $(fact "$1" member | xargs)"
 	fi

@@ -29,6 +29,9 @@ install() {
 	apt install --no-remove --reinstall "$@" "$dir"/*.deb
 }
 
+# A simulation runs no maintainer script, and this one may refuse the upgrade.
+dpkg-deb --info "$dir"/xbd_*.deb preinst 2>/dev/null | sh -s upgrade 2>&1 || exit
+
 # Outdated package lists name files that the mirror no longer has. One unreachable source fails the update.
 { install "$@" || { apt update; install "$@"; }; } >"$dir/log" 2>&1 </dev/null && exit
 tail -n 12 "$dir/log"

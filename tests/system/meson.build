@@ -50,6 +50,7 @@ system_tests = [
     ['full', 700, [], 'images_and_devices_are_imported', 'disks_are_imported', ['image', 'device']],
     ['full', 700, ['optional'], 'rbd_images_are_imported', 'disks_are_imported', ['rbd_image']],
     ['full', 300, ['packages'], 'packages_leave_data_alone'],
+    ['default', 300, ['packages'], 'packages_refuse_to_upgrade_old_programs'],
     ['full', 300, ['packages'], 'machines_come_back_after_a_power_cut'],
     ['default', 300, ['packages'], 'three_servers_become_a_cluster'],
     ['default', 900, ['packages'], 'one_command_deploys_a_cluster'],

@@ -37,7 +37,7 @@ struct claim {
 };
 
 /* Waits for up to wait_ms. -ERR_LOCKED: cl->why names the holder. */
-int claim_take(struct cluster *cl, const struct claim *c, unsigned wait_ms);
+[[nodiscard]] int claim_take(struct cluster *cl, const struct claim *c, unsigned wait_ms);
 void claim_release(struct cluster *cl, const struct claim *c);
 /* Waits for up to CLAIM_WAIT_MS. */
 int claim_plan(struct cluster *cl, struct claim *c);

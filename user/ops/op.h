@@ -33,7 +33,7 @@ struct op {
 };
 
 /* Opens the metadata. op_end follows in any case, and *op must not move until then. */
-int op_begin(struct op *op, struct cluster *cl, const char *name, unsigned flags);
+[[nodiscard]] int op_begin(struct op *op, struct cluster *cl, const char *name, unsigned flags);
 /* Returns err. */
 int op_end(struct op *op, int err);
 
@@ -42,7 +42,7 @@ void op_init(struct op *op, struct cluster *cl, unsigned flags);
 /* uuid may be NULL. -XBD_ESTALE: another volume has the name. */
 int op_read(struct op *op, const char *name, const struct xbd_uuid *uuid);
 /* Then reads op->v again, unless it is new. */
-int op_lock(struct op *op, enum claim_kind kind);
+[[nodiscard]] int op_lock(struct op *op, enum claim_kind kind);
 /* Loads and queries the nodes, also again. */
 int op_query(struct op *op);
 

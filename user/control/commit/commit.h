@@ -105,7 +105,7 @@ void commit_clear_intent(struct commit *c, enum intent_kind kind, const struct x
 void commit_delete_intent(struct commit *c, const struct meta_intent *i);
 
 /* Without changes, it only checks the conditions. */
-int commit_apply(struct commit *c);
+[[nodiscard]] int commit_apply(struct commit *c);
 
 /* The proof that all conditions held a moment ago. Lint keeps its field to commit.c. */
 struct permit {
@@ -113,30 +113,34 @@ struct permit {
 };
 
 /* c has only commit_expect_volume, if anything. Use the permit at once. */
-int commit_permit(struct commit *c, const struct xbd_uuid *volume, struct permit *out);
+[[nodiscard]] int commit_permit(struct commit *c, const struct xbd_uuid *volume,
+				struct permit *out);
 void permit_assert(const struct permit *p, const struct xbd_uuid *volume);
 
 /* Makes rebuilt metadata current: its revision then includes every one that a store may keep. */
-int commit_end_rebuild(struct cluster *cl, const struct nodes *nodes, const struct revisions *r);
+[[nodiscard]] int commit_end_rebuild(struct cluster *cl, const struct nodes *nodes,
+				     const struct revisions *r);
 
 /* shortcuts.c: commits that many operations make. */
 
-int commit_check_claims(struct cluster *cl);
-int intent_store(struct cluster *cl, const struct meta_intent *i);
-int intent_remove(struct cluster *cl, enum intent_kind kind, const struct xbd_uuid *uuid);
+[[nodiscard]] int commit_check_claims(struct cluster *cl);
+[[nodiscard]] int intent_store(struct cluster *cl, const struct meta_intent *i);
+[[nodiscard]] int intent_remove(struct cluster *cl, enum intent_kind kind,
+				const struct xbd_uuid *uuid);
 /* Stores an intent that asks for a cleanup, also after the caller has lost its claims. */
-int intent_leave(struct cluster *cl, const struct meta_intent *i);
+[[nodiscard]] int intent_leave(struct cluster *cl, const struct meta_intent *i);
 
 /*
  * Reads a volume's record, edits it and commits it; repeats if another writer was faster. `edit`
  * gets a copy of *base, to which it adds commit_put_volume if there is a change.
  */
-int commit_edit_volume(const struct commit *base, const char *name,
-		       int (*edit)(struct commit *c, struct meta_volume *v, void *ctx), void *ctx);
+[[nodiscard]] int
+commit_edit_volume(const struct commit *base, const char *name,
+		   int (*edit)(struct commit *c, struct meta_volume *v, void *ctx), void *ctx);
 /*
  * Raises the generation of a volume whose disks are declared lost: see query/lost.h. Opens the
  * metadata. If that cannot be reached or written, this is only a note.
  */
-int commit_generation(struct cluster *cl, const struct meta_volume *v, uint64_t gen);
+[[nodiscard]] int commit_generation(struct cluster *cl, const struct meta_volume *v, uint64_t gen);
 
 #endif

@@ -32,7 +32,7 @@ static inline uint64_t meta_lock_number(const char *name)
 
 /* Does not wait. -EBUSY: another holds it. The caller must not hold it. The text is for
  * meta_list_locks. */
-int meta_lock(struct meta *m, const char *name, const char *text);
+[[nodiscard]] int meta_lock(struct meta *m, const char *name, const char *text);
 /* Makes a lock that was just taken a condition of the holder's commits. */
 int meta_guard_with(struct meta *m, const char *name);
 /*

@@ -60,7 +60,7 @@ int meta_keep_stored_fields(struct meta *m, const char *key, const struct meta_s
 			    char **text);
 
 /* snapshot.c: the file of a cached copy. A snapshot's ctx is such an object of texts by key. */
-int meta_copy_save(json_t *records, const char *path, char *why, size_t why_size);
+[[nodiscard]] int meta_copy_save(json_t *records, const char *path, char *why, size_t why_size);
 int meta_copy_load(struct meta **out, const char *path);
 
 #endif

@@ -25,7 +25,8 @@ struct meta *meta_snapshot_add(const struct meta *common, const char *volume, co
 bool meta_snapshot_equal(const struct meta *a, const struct meta *b);
 bool meta_is_snapshot(const struct meta *m);
 /* Durable on return, and whole or not at all. -EEXIST: the file is there and is no snapshot. */
-int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why, size_t why_size);
+[[nodiscard]] int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why,
+				     size_t why_size);
 /* -XBD_EFORMAT: the file is none; -XBD_ECORRUPT: it is damaged. */
 int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t why_size);
 

@@ -17,7 +17,7 @@
 /* Until meta_txn_end, the functions below only add steps to *t, and set no version. */
 void meta_txn_begin(struct meta *m, struct meta_txn *t);
 /* Applies the steps unless err is set. Returns the first error. */
-int meta_txn_end(struct meta *m, int err);
+[[nodiscard]] int meta_txn_end(struct meta *m, int err);
 /* Has it failed only because of steps that can be made again? */
 bool meta_txn_can_retry(const struct meta_txn *t);
 

@@ -102,7 +102,7 @@ const struct xbd_uuid *ledger_volume(const struct ledger *l);
 /* The rest is for `step`, which returns their result unless it is 0. */
 
 /* Writes `len` bytes, followed by zeroes. len 0 needs no free space. Never returns 0. */
-int ledger_write(struct ledger *l, uint32_t no, const void *data, size_t len);
+[[nodiscard]] int ledger_write(struct ledger *l, uint32_t no, const void *data, size_t len);
 /* Gives the volume a book if it has none. Errors as of co_add_book, and -ETIMEDOUT. */
 int ledger_add_book(struct ledger *l);
 /*

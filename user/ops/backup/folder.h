@@ -27,13 +27,13 @@ int folder_find(struct folder *f, const char *path);
 int folder_check_chain(const struct folder *f, const struct backup *b);
 /* Reads all streams of b from the disk. Damage is no error: it is noted in b and in its directory.
  */
-int folder_verify(const struct folder *f, struct backup *b);
+[[nodiscard]] int folder_verify(const struct folder *f, struct backup *b);
 /* Notes cl->why as the damage of b, there and in its directory. */
 void folder_mark_damage(const struct folder *f, struct backup *b);
 /* Has retention deleted b since folder_read? */
 bool folder_has_deleted(const struct folder *f, const struct backup *b);
 /* Keeps retention, on any host, from deleting b and its bases for a day. It can be repeated. */
-int folder_hold(const struct folder *f, const struct backup *b, uint32_t id);
+[[nodiscard]] int folder_hold(const struct folder *f, const struct backup *b, uint32_t id);
 void folder_release(const struct folder *f, const struct backup *b, uint32_t id);
 /* Returns a descriptor. flags: O_RDONLY, or O_WRONLY for a new file of a begun backup. */
 int folder_open_stream(const struct folder *f, const struct backup *b,
@@ -49,7 +49,7 @@ int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner);
 /* Names b after the time, or later if the series requires that, and makes its directory. */
 int folder_begin(const struct folder *f, struct backup *b, uint64_t now);
 /* Reads the streams back, and then adds b to the folder, atomically and durably. */
-int folder_commit(const struct folder *f, const struct backup *b);
+[[nodiscard]] int folder_commit(const struct folder *f, const struct backup *b);
 /*
  * Deletes unfinished backups and those past retention, and reads the folder again. fresh: the one
  * that was just committed, or NULL.

@@ -42,8 +42,9 @@ int folder_fail(const struct folder *f, const char *verb, const char *path);
 const char *folder_parse_name(const char *name, uint64_t *time);
 bool folder_has_suffix(const char *name, const char *suffix);
 int folder_list(const struct folder *f, const char *path, struct entries *out);
-int folder_save_json(const struct folder *f, const char *path, const json_t *o);
-int folder_verify_stream(const struct folder *f, const char *path, const struct backup_file *file);
+[[nodiscard]] int folder_save_json(const struct folder *f, const char *path, const json_t *o);
+[[nodiscard]] int folder_verify_stream(const struct folder *f, const char *path,
+				       const struct backup_file *file);
 /* Has a restore a hold on the backup in this directory of the folder? */
 bool folder_is_held(const struct folder *f, const char *directory);
 

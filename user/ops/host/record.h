@@ -23,7 +23,7 @@
  */
 json_t *record_load(const char *dir, char *why, size_t why_size);
 /* 0 or negative errno. */
-int record_save(const char *dir, const json_t *record);
+[[nodiscard]] int record_save(const char *dir, const json_t *record);
 int record_remove(const char *dir);
 /* Fails if `dir` cannot hold files. Privileges are not checked, so any user can make a dry run. */
 int record_check_dir(const char *dir, char *why, size_t why_size);

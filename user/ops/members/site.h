@@ -83,7 +83,7 @@ int site_edit_if_needed(struct site *s, roster_edit_fn *edit, void *arg);
 /* Stores a changed copy of s->roster. -XBD_ESTALE: etcd has a newer one. */
 int site_publish(struct site *s, json_t *roster);
 /* Only stores it in etcd, with its version as it is. `after`: the highest that etcd may have. */
-int site_store(struct site *s, const json_t *roster, json_int_t after);
+[[nodiscard]] int site_store(struct site *s, const json_t *roster, json_int_t after);
 int site_list_etcd(struct site *s, struct etcd_members *out);
 const struct etcd_member *site_find_member(const struct etcd_members *all, const json_t *host);
 
@@ -111,7 +111,8 @@ static inline void site_release_text(char **text)
 char *site_read(const char *path);
 enum site_access { SITE_PUBLIC, SITE_ROOT, SITE_DAEMONS };
 /* Replaces the file, unless it has this text. NULL stands for a lack of memory. */
-int site_write(struct site *s, const char *path, const char *text, enum site_access access);
+[[nodiscard]] int site_write(struct site *s, const char *path, const char *text,
+			     enum site_access access);
 /* Is it configured on one of this host's interfaces? */
 bool site_has_address(const char *address);
 /* Removes a directory of etcd with its contents. */

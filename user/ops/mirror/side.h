@@ -36,7 +36,7 @@ int side_end(struct side *s, struct xbd_book_mirror *out, int err);
 /* Locks the volumes unless they are open, and reads the state from the owner, which is certain. */
 int side_confirm(struct side *s);
 /* Replaces the confirmed state. -XBD_ESTALE: another process was faster. */
-int side_store(struct side *s, struct xbd_book_mirror next);
+[[nodiscard]] int side_store(struct side *s, struct xbd_book_mirror next);
 int side_set_role(struct side *s, enum xbd_mirror_role role, unsigned flags, uint64_t generation);
 /* Stores s->state as that of a new mirror. */
 int side_create(struct side *s);
@@ -57,7 +57,7 @@ int members_settle(struct cluster *cl, const struct xbd_book_mirror *m);
 /* Adds a volume to the loaded group, and to the record *m. */
 int members_append(struct side *s, struct xbd_book_mirror *m, const char *volume);
 /* Stores that record in place of the confirmed one. */
-int members_store(struct side *s, struct xbd_book_mirror m);
+[[nodiscard]] int members_store(struct side *s, struct xbd_book_mirror m);
 /* Takes one of several volumes out of the confirmed mirror. The rest is then closed and confirmed.
  */
 int members_drop(struct side *s, unsigned index);

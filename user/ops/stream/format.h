@@ -38,19 +38,21 @@ int stream_init(struct stream *s);
 void stream_free(struct stream *s);
 
 /* These return the number of bytes written to `out`, or -EIO. Magic and version are filled in. */
-int stream_write_header(struct stream *s, const struct xbd_stream_header *h, uint8_t *out);
-int stream_write_run(struct stream *s, const struct stream_run *run, uint8_t *out);
+[[nodiscard]] int stream_write_header(struct stream *s, const struct xbd_stream_header *h,
+				      uint8_t *out);
+[[nodiscard]] int stream_write_run(struct stream *s, const struct stream_run *run, uint8_t *out);
 /* The zeroes that stream_write_run has held back, if any. */
-int stream_flush(struct stream *s, uint8_t *out);
-int stream_write_end(struct stream *s, uint8_t *out);
+[[nodiscard]] int stream_flush(struct stream *s, uint8_t *out);
+[[nodiscard]] int stream_write_end(struct stream *s, uint8_t *out);
 
 /*
  * Parses and verifies the next element, and returns its length: first the header (run->type is 0),
  * then the runs, whose data points into `in`, then XBD_STREAM_END. 0: it needs more bytes.
  * -EBADMSG: damaged; -XBD_EFORMAT: not a stream, or one of another version; -EIO.
  */
-int stream_parse(struct stream *s, const uint8_t *in, size_t len, struct stream_run *run);
+[[nodiscard]] int stream_parse(struct stream *s, const uint8_t *in, size_t len,
+			       struct stream_run *run);
 /* The input has ended with `left` bytes that stream_parse did not take. 0 or -ENODATA. */
-int stream_parse_eof(struct stream *s, size_t left);
+[[nodiscard]] int stream_parse_eof(struct stream *s, size_t left);
 
 #endif

@@ -59,7 +59,7 @@ void target_write(struct target *t, const struct stream_run *run);
 /* The offset of the first write that has not succeeded; `otherwise` if all have. */
 uint64_t target_first_unwritten(const struct target *t, uint64_t otherwise);
 /* Waits for the writes in flight. */
-int target_drain(struct target *t);
+[[nodiscard]] int target_drain(struct target *t);
 /* The receive no longer counts as a client, which a rollback requires. */
 void target_end_writes(struct target *t);
 void target_resume_writes(struct target *t);
@@ -71,7 +71,7 @@ const struct ledger_change *target_submit(struct target *t, struct ledger_change
 /* Makes cl->why from a change that has failed, or from NULL. */
 int target_explain(struct target *t, const struct ledger_change *change);
 /* Submits the change, and waits for its end. */
-int target_change(struct target *t, struct ledger_change *change);
+[[nodiscard]] int target_change(struct target *t, struct ledger_change *change);
 
 /* For owner.run_here. */
 int target_run_request(void *ctx, const json_t *request, json_t **reply);
@@ -83,7 +83,7 @@ int target_receive(struct target *t, struct pipe *pipe);
 int target_restore(struct target *t, const struct xbd_uuid *older,
 		   const struct xbd_book_receive *then);
 /* A zeroed note ends the receive. */
-int target_store_note(struct target *t, const struct xbd_book_receive *note);
+[[nodiscard]] int target_store_note(struct target *t, const struct xbd_book_receive *note);
 
 /* admit.c: whether a stream fits the volume that is to receive it. */
 

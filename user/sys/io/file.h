@@ -30,27 +30,28 @@ enum file_flags {
  * to `path`; a fixed name needs a lock. The umask applies to `mode`. On success, call
  * file_commit().
  */
-int file_begin(struct new_file *f, int at, const char *path, const char *temporary, mode_t mode);
+[[nodiscard]] int file_begin(struct new_file *f, int at, const char *path, const char *temporary,
+			     mode_t mode);
 /* Always closes the file, and leaves no temporary file behind. */
-int file_commit(struct new_file *f, enum file_flags flags);
+[[nodiscard]] int file_commit(struct new_file *f, enum file_flags flags);
 /* In place of file_commit(): keeps the old file. */
 void file_abort(struct new_file *f);
 
 /* Both steps. Keeps the mode of the old file; a new file gets 0644. */
-int file_replace(const char *path, const char *text);
+[[nodiscard]] int file_replace(const char *path, const char *text);
 /* Durable unlink. *visible: as in struct new_file. */
-int file_remove(int at, const char *path, bool *visible);
+[[nodiscard]] int file_remove(int at, const char *path, bool *visible);
 /* Durable rename within one directory. */
-int file_move(const char *from, const char *to);
+[[nodiscard]] int file_move(const char *from, const char *to);
 /* Creates or atomically replaces a symbolic link. Not durable. */
 int file_symlink(const char *target, const char *path);
 
 /* These continue after short transfers, and wait if `fd` is non-blocking. */
-int file_write_all(int fd, const void *data, size_t len);
+[[nodiscard]] int file_write_all(int fd, const void *data, size_t len);
 /* Returns fewer than `len` bytes only at the end of the input. */
-ssize_t file_read_all(int fd, void *data, size_t len);
+[[nodiscard]] ssize_t file_read_all(int fd, void *data, size_t len);
 /* fsync, unless `fd` is a pipe or the like. */
-int file_sync(int fd);
+[[nodiscard]] int file_sync(int fd);
 
 /*
  * Formats "cannot VERB PATH: cause", and returns the error for a caller of the command or library.

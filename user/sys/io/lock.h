@@ -22,9 +22,9 @@ struct lock {
 };
 
 /* Does not wait. 0, -EWOULDBLOCK, or another negative errno. */
-int lock_try(struct lock *l);
+[[nodiscard]] int lock_try(struct lock *l);
 /* Tries for `ms`, or with LOCK_FOREVER until it has the lock. */
-int lock_take(struct lock *l, unsigned ms);
+[[nodiscard]] int lock_take(struct lock *l, unsigned ms);
 #define LOCK_FOREVER (~0u)
 /* Also if a child process shares the descriptors. */
 void lock_release(struct lock *l);

@@ -11,12 +11,12 @@ struct volume_key {
 };
 
 /* 0 or -EIO. */
-int volume_key_generate(struct volume_key *key);
-int volume_key_wrap(const struct volume_key *key, const struct wrapping_key *by,
-		    struct xbd_key_slot *slot);
+[[nodiscard]] int volume_key_generate(struct volume_key *key);
+[[nodiscard]] int volume_key_wrap(const struct volume_key *key, const struct wrapping_key *by,
+				  struct xbd_key_slot *slot);
 /* Returns the number of the slot that fits, or -EKEYREJECTED. */
-int volume_key_unwrap(struct volume_key *key, const struct wrapping_key *by,
-		      const struct xbd_key_slot *slots, uint32_t n);
+[[nodiscard]] int volume_key_unwrap(struct volume_key *key, const struct wrapping_key *by,
+				    const struct xbd_key_slot *slots, uint32_t n);
 void volume_key_wipe(struct volume_key *key);
 
 struct cipher;

@@ -36,13 +36,13 @@ int keys_read(const char *path, struct keys_file *f, char *why, size_t why_size)
  * Write the file whole or not at all, mode 0600. Without `replace` a file that is there stays, and
  * the result is -EEXIST. What root writes belongs to the daemons' user afterwards, if there is one.
  */
-int keys_write(const char *path, const struct keys_file *f, bool replace, char *why,
-	       size_t why_size);
+[[nodiscard]] int keys_write(const char *path, const struct keys_file *f, bool replace, char *why,
+			     size_t why_size);
 /* The same for a file that root has copied here. */
 void keys_give_to_daemons(const char *path);
 
 /* A new random secret. 0 or negative errno. */
-int keys_line_new(struct keys_line *l, uint8_t id);
+[[nodiscard]] int keys_line_new(struct keys_line *l, uint8_t id);
 /* The id that follows in a rotation: 1, 2, 3, 1... or 5, 6, 7, 5... if it seals. */
 uint8_t keys_next_id(uint8_t id, bool seals);
 /* Is `next` the one that follows id, at any level? */

@@ -25,14 +25,14 @@ void sealer_free(struct sealer *s);
  * not overlapping body. h is signed already; crc is the checksum that it does not carry. 0, or -EIO
  * if libcrypto fails.
  */
-int seal_body(struct sealer *s, const struct xbd_keyring *kr, const struct xbd_hdr *h, uint32_t crc,
-	      const void *body, uint8_t *to);
+[[nodiscard]] int seal_body(struct sealer *s, const struct xbd_keyring *kr, const struct xbd_hdr *h,
+			    uint32_t crc, const void *body, uint8_t *to);
 
 /*
  * Make the body of a message readable where it lies, if it is sealed, and put its checksum into the
  * header. The seal follows the body, in the same pieces. Returns XBD_V_ACCEPTED or XBD_V_SEAL; then
  * the body is spoilt.
  */
-int seal_open(struct sealer *s, const struct xbd_keyring *kr, struct xbd_msg *m);
+[[nodiscard]] int seal_open(struct sealer *s, const struct xbd_keyring *kr, struct xbd_msg *m);
 
 #endif

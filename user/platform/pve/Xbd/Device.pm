@@ -132,8 +132,8 @@ sub map_loop_device ($source) {
     Xbd::Host::start_unit(file_unit($source), sub { -f file_path($source) });
     my ($device) = list_loop_devices($source);
     return await_udev((program('losetup', '--find', '--show', file_path($source)))[0]) if !$device;
-    # Drops the caches, because another host may have written since.
-    program('dd', "if=$_", 'iflag=nocache', 'count=0', 'status=none') for $device, file_path($source);
+    # Drops the caches, because another host may have written since. The file's first, or a read could refill the device's.
+    program('dd', "if=$_", 'iflag=nocache', 'count=0', 'status=none') for file_path($source), $device;
     return $device;
 }
 

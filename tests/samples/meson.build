@@ -23,12 +23,3 @@ foreach t : sample_tests
         endif
     endforeach
 endforeach
-
-# script in tests/system, suites
-foreach t : [
-    ['a_large_store_serves_at_once_after_a_crash', ['default']],
-    ['released_stores_share_a_machine', ['full', 'releases']],
-    ['years_of_operation_do_no_harm', ['full', 'releases']],
-]
-    test(t[0], find_program('../system' / t[0]), env: system_env, suite: ['system'] + t[1], timeout: 300)
-endforeach

@@ -60,10 +60,7 @@ static int find_use(struct op *op, const char **use)
 	return res > 0 ? -ENOTCONN : res;
 }
 
-/*
- * A volume that has no snapshot now may still get one for each backup. The CSI driver of 0.1.2
- * matches "exceeds the limit of".
- */
+/* A volume that has no snapshot now may still get one for each backup. */
 int limits_check_growth(struct op *op, uint64_t size, bool ends_snapshots)
 {
 	const struct meta_volume *v = &op->v;

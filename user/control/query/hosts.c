@@ -83,7 +83,7 @@ static bool has_address(const json_t *host, const char *address)
 	       !strcmp(ip, get_text(host, "address"));
 }
 
-/* An older agent lists no nodes. By default they are named HOST-NUMBER. */
+/* Until its agent has listed them, a host's nodes are those named HOST-NUMBER. */
 static bool lists_node(const json_t *host, const char *name)
 {
 	const char *own = get_text(host, "name"), *number = strrchr(name, '-');

@@ -12,7 +12,6 @@
 #define DAMAGED_MANY	   32 /* packets in a series; a fallback from AF_XDP needs fewer */
 #define TABLE_MISS_PERCENT 25
 #define SPACE_LOW_PERCENT  10
-#define CERTIFICATE_DAYS   14
 #define DAY_S		   86400
 #define REGION_BYTES	   ((long long)XBD_REGION_BLOCKS * XBD_BLOCK_SIZE)
 
@@ -352,10 +351,6 @@ static void check_tls(struct findings *l, const struct daemon_status *s)
 	FOR_EACH (f, s->tls.files)
 		if (f->renew)
 			diagnose_expiry(l, f->file, f->seconds);
-	FOR_EACH (a, s->access) /* older exports report only their own certificate */
-		if (!s->tls.json && a->certificate_days >= 0 &&
-		    a->certificate_days < CERTIFICATE_DAYS)
-			diagnose_expiry(l, "server-cert.pem", a->certificate_days * DAY_S);
 }
 
 /* A node that has exited stops no I/O by itself: diagnose_node() rates it by its volumes. */

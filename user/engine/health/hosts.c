@@ -273,7 +273,7 @@ void diagnose_node_of_host(struct findings *l, const struct host_view *h, const 
 		advise_readdress(f, h, lost);
 }
 
-/* An older agent does not report its standbys, nor does one with too many. */
+/* An agent with too many standbys does not report them. */
 static enum finding_code check_standby(const struct host_view *h, const char *volume)
 {
 	if (!h)

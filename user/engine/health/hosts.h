@@ -17,7 +17,7 @@ extern const char *const host_state_words[];
 struct host_view {
 	const char *name, *address, *rack, *zone, *role;
 	const json_t *report; /* NULL = there is none */
-	bool has_reported;    /* its agent is not of an older release, which never does */
+	bool has_reported;    /* its agent has published a report before */
 	bool is_report_invalid;
 	/* From a survey of the whole cluster: */
 	bool is_surveyed;

@@ -115,13 +115,12 @@ static struct finding *add_foreign(struct findings *l, enum finding_code code, c
 
 /*
  * A finding takes on the health of its daemon, but "down" does not count here: an export's notice
- * reports that without a delay, and a node is rated by its volumes. Older agents send no level.
+ * reports that without a delay, and a node is rated by its volumes.
  * diagnose_exited_exports() rates an export that has exited, as it does on that export's host.
  */
 static enum health decode_level(enum finding_code code, const char *kind, const json_t *o)
 {
-	enum health level =
-		*get_text(o, "level") ? health_parse(get_text(o, "level")) : HEALTH_NOTE;
+	enum health level = health_parse(get_text(o, "level"));
 
 	if (code == FINDING_DAEMON_EXITED && !strcmp(kind, "export"))
 		return HEALTH_DOWN;
@@ -177,12 +176,11 @@ static void read_notice(struct findings *l, const json_t *notice, const struct r
 	}
 }
 
-/* Older notifiers publish all findings of their daemons, and no run_dir. */
 static void read_problem(struct findings *l, const json_t *o, const struct relay_reader *r)
 {
 	const struct finding f = {.code = finding_find_code(get_text(o, "code"))};
 	const char *host = get_text(o, "host"), *run_dir = get_text(o, "run_dir");
-	const bool is_own = !strcmp(host, r->name) && (!*run_dir || !strcmp(run_dir, r->run_dir));
+	const bool is_own = !strcmp(host, r->name) && !strcmp(run_dir, r->run_dir);
 
 	if (!is_own && (!f.code || finding_is_host_only(&f)))
 		relay_decode(l, host, o);

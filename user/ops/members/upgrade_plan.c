@@ -51,8 +51,6 @@ const char *upgrade_judge_clients(const json_t *status, bool has_nbd)
 		return "it does not report its clients";
 	if (*get_text(status, "worker"))
 		return "its process may have other volumes with clients";
-	if (has_ublk && version_parse(get_text(status, "version")) < VERSION(0, 1, 3))
-		return "stopping this release can hang its ublk device";
 	if (GUARD(UPGRADE_SPARES_CLIENTS, get_number(status, "clients") > has_ublk + has_nbd))
 		return "it has clients that may not reconnect";
 	return NULL;

@@ -64,15 +64,17 @@ static void warns(const char *text, ...)
 	findings_free(&l);
 }
 
-#define ENDS(days) "\"access\":[{\"address\":\"unix:/s\"},{\"certificate_days\":" days "}],"
+#define ENDS(renew)                                                                                \
+	"\"tls\":{\"usable\":true,\"files\":[{\"file\":\"server-cert.pem\",\"seconds\":1123200,"   \
+	"\"renew\":" renew "}]},"
 
 static void test_all_is_well(void **state)
 {
 	warns("[]", NULL);
 	warns(EXPORT(SERVING, SHARD("serving", GOOD)), NULL);
 	warns(NODE("\"slots\":100,\"slots_free\":50,\"failed\":false"), NULL);
-	warns(EXPORT(SERVING ENDS("14"), SHARD("serving", GOOD)), NULL);
-	warns(EXPORT(SERVING ENDS("13"), SHARD("serving", GOOD)), "expires in 13 days", NULL);
+	warns(EXPORT(SERVING ENDS("false"), SHARD("serving", GOOD)), NULL);
+	warns(EXPORT(SERVING ENDS("true"), SHARD("serving", GOOD)), "expires in 13 days", NULL);
 }
 
 static void words_agree_with_the_number_before_them(void **state)

@@ -75,7 +75,8 @@ static void only_a_host_that_has_reported_and_is_silent_is_down(void **state)
 static void problems_of_a_host_are_found_everywhere(void **state)
 {
 	struct host_view h = make_host("{'findings':[{'code':'SCRUB_OVERDUE','kind':'node',"
-				       "'name':'n','cause':'c','remedy':'r'},{'code':'LATER'}]}");
+				       "'name':'n','level':'note','cause':'c','remedy':'r'},"
+				       "{'code':'LATER','level':'note'}]}");
 	struct findings l = {0}, notes = {0};
 
 	expect_host(make_host("{'problem':'cannot write'}"), "AGENT_PROBLEM", "");

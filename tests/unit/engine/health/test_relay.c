@@ -52,7 +52,7 @@ static void expect_locks(const char *text, enum volume_state state, const char *
 
 #define PROBLEM(host, code, kind, level)                                                           \
 	"{'notifier-1':{'about':{'problems':[{'host':'" host "','code':'" code "','kind':'" kind   \
-	"','name':'v','level':'" level "'}]}}}"
+	"','name':'v','run_dir':'/run','level':'" level "'}]}}}"
 
 static void locks_are_selected_by_kind(void **state)
 {
@@ -64,7 +64,7 @@ static void locks_are_selected_by_kind(void **state)
 	expect_locks(PROBLEM("h", "LATER", "node", "at risk"), VOLUME_CLOSED,
 		     "PROBLEM_NOT_KNOWN:at risk");
 	expect_locks(PROBLEM("self", "SCRUB_OVERDUE", "node", "degraded"), VOLUME_CLOSED, "");
-	/* An older notifier rates its own daemons without the metadata. */
+	/* A notifier rates its own daemons without the metadata. */
 	expect_locks(PROBLEM("h", "STORE_FAILED", "node", "down"), VOLUME_CLOSED, "");
 	expect_locks(PROBLEM("h", "DAEMON_EXITED", "node", "down"), VOLUME_CLOSED,
 		     "DAEMON_EXITED:degraded");

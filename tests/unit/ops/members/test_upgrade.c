@@ -255,9 +255,8 @@ static void only_mapped_devices_are_known_to_reconnect(void **state)
 	assert_true(is_spared("{'clients':1}", false));
 	assert_false(is_spared("{'clients':1}", true));
 	assert_true(is_spared("{'clients':2}", true));
-	assert_false(is_spared("{'clients':1, 'ublk':'attached', 'version':'0.1.3'}", false));
-	assert_true(is_spared("{'clients':1, 'ublk':'attached', 'version':'0.1.2'}", false));
-	assert_true(is_spared("{'clients':1, 'ublk':'detached', 'version':'0.1.3'}", false));
+	assert_false(is_spared("{'clients':1, 'ublk':'attached'}", false));
+	assert_true(is_spared("{'clients':1, 'ublk':'detached'}", false));
 	assert_true(is_spared("{'clients':0, 'worker':'1'}", false));
 	assert_non_null(upgrade_judge_clients(NULL, false));
 }

@@ -127,10 +127,11 @@ static int check_other_cluster(struct join *j, const json_t *reply, const struct
 /* Only 0.1.3 can be told from 0.1.6 here. Later releases name themselves in "xbd". */
 static int check_version(struct join *j, const json_t *reply)
 {
-	if (json_object_get(reply, "etcd"))
+	if (json_object_get(reply, "xbd") || json_object_get(reply, "etcd"))
 		return 0;
 	return site_fail(j->s, -EOPNOTSUPP,
-			 "xbd on %s, which made the token, is too old: first upgrade that cluster, "
+			 "xbd on %s, which made the token, is too old or cannot reach etcd: see "
+			 "its \"xbd status\", or first upgrade that cluster, "
 			 "see \"Upgrading\" in xbd(7)",
 			 j->token->address);
 }

@@ -261,7 +261,8 @@ static int join_invited(void)
 static void a_join_replaces_nothing_of_another_cluster(void **state)
 {
 	const struct keys_file keys = {.n = 1, .line = {{.id = 1, .secret = {1}}}};
-	json_auto_t *reply = json_pack("{s:O}", "uuid", json_object_get(site.roster, "uuid"));
+	json_auto_t *reply = json_pack("{s:O, s:s}", "uuid", json_object_get(site.roster, "uuid"),
+				       "xbd", "0.1.7");
 	json_auto_t *other = json_pack("{s:s}", "uuid", "00000000-0000-4000-8000-000000000002");
 	int other_key, same_key, other_metadata, other_roster;
 	struct xbd_keyring ring;

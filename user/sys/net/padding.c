@@ -24,3 +24,8 @@ bool padding_is_intact(const struct xbd_msg *m)
 	return !memcmp(m->body, pattern, first) &&
 	       (!m->rest || !memcmp(m->rest, pattern + first, m->h.len - first));
 }
+
+bool padding_is_damaged(const struct xbd_msg *m)
+{
+	return m->h.len && *(const uint8_t *)m->body && !padding_is_intact(m);
+}

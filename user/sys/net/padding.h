@@ -9,5 +9,7 @@
 const uint8_t *padding_get(void);
 
 bool padding_is_intact(const struct xbd_msg *m);
+/* Has the network changed it? Owners before 0.1.4, which a node cannot refuse, send zeroes. */
+bool padding_is_damaged(const struct xbd_msg *m);
 
 #endif

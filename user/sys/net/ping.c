@@ -99,7 +99,7 @@ static bool take_answer(struct peer *p, uint64_t stamp)
 void ping_take_message(struct net *n, const struct xbd_msg *m)
 {
 	struct peer *p = &n->peers.peer[m->from];
-	bool is_damaged = m->h.len && !padding_is_intact(m), asked;
+	bool is_damaged = padding_is_damaged(m), asked;
 
 	if (is_damaged && m->h.ver != XBD_PING_TRIAL) /* then the sender's NIC is on trial */
 		net_note_damage(n);

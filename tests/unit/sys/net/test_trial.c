@@ -59,12 +59,13 @@ static void zeroed_bytes_show_in_either_buffer(void **state)
 	struct xbd_msg m = {
 		.h.len = sizeof(body), .body = body, .rest = body + 3000, .first = 3000};
 
-	assert_false(padding_is_intact(&m));
+	assert_false(padding_is_intact(&m) || padding_is_damaged(&m));
 	for (unsigned at = 0; at < sizeof(body); at += 61) {
 		memcpy(body, padding_get(), sizeof(body));
 		assert_true(padding_is_intact(&m));
 		body[at] = 0;
 		assert_false(padding_is_intact(&m));
+		assert_int_equal(padding_is_damaged(&m), at > 0);
 	}
 }
 

@@ -49,7 +49,11 @@ void standby_report_state(struct volume *vol, enum co_standby_state state)
 				"is slow or does not respond");
 		return;
 	}
-	if (state != CO_STANDBY_BLIND && volume_is_resuming(vol))
+	if (state == CO_STANDBY_TAKING && co_has_old_node(vol->co))
+		standby_report_wait(vol, false,
+				    "the volume cannot be opened, because some of its nodes run a "
+				    "version before 0.1.6: see NODE_TOO_OLD in xbd-findings(7)");
+	else if (state != CO_STANDBY_BLIND && volume_is_resuming(vol))
 		standby_report_wait(
 			vol, now - s->since_ns < BLOCKED_MS * NS_MS,
 			"the volume was opened without clients meanwhile: reopening it");

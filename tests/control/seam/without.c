@@ -15,7 +15,9 @@ static json_t *refuse(void)
 	return json_pack("{s:s}", "error", "unknown request");
 }
 
-/* The names in serve/node/private.h collide with those of the commands. */
+/* The names in the node's private headers collide with those of the commands. */
+struct replica;
+void replica_send(struct replica *r, uint32_t peer, const struct xbd_send *s);
 void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
 
 REPLACE(void, node_administer, void *ctx, const struct xbd_hdr *request, struct xbd_info *info)
@@ -23,6 +25,18 @@ REPLACE(void, node_administer, void *ctx, const struct xbd_hdr *request, struct 
 	REAL(node_administer)(ctx, request, info);
 	if (lacks("revisions"))
 		info->flags &= ~XBD_INFO_REVISES;
+}
+
+REPLACE(void, replica_send, struct replica *r, uint32_t peer, const struct xbd_send *s)
+{
+	struct xbd_send old;
+
+	if (s->type == XBD_T_PROMISED && lacks("features")) {
+		old = *s;
+		old.ver2 &= ~(uint64_t)XBD_PROMISED_FEATURES;
+		s = &old;
+	}
+	REAL(replica_send)(r, peer, s);
 }
 
 REPLACE(int, portals_load, struct cluster *cl, json_t **by_host)

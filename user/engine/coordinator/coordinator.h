@@ -448,6 +448,8 @@ void co_counters(const struct co *co, struct co_counters *out);
 uint64_t co_count_differing(const struct co *co, uint32_t node);
 /* false = no such shard index. */
 bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status *out);
+/* A node's promise is ignored, because it is too old. */
+bool co_has_old_node(const struct co *co);
 struct co_oldest co_oldest_request(const struct co *co, uint64_t now_ns);
 uint64_t co_mem_bytes(const struct co *co);
 

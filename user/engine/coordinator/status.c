@@ -211,3 +211,12 @@ uint64_t co_mem_bytes(const struct co *co)
 {
 	return co->mem_bytes;
 }
+
+bool co_has_old_node(const struct co *co)
+{
+	for (const struct co_shard *sh = co->shards; sh < co->shards + co->cfg.nshards; sh++)
+		FOR_SLOTS (sh, i)
+			if (sh->replica[i].identity.too_old)
+				return true;
+	return false;
+}

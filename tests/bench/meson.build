@@ -16,6 +16,7 @@ executable('floor_export', 'floor_export.c', objects: xbd.extract_all_objects(re
 has_valgrind = cc.has_header('valgrind/callgrind.h')
 lockstep = shared_library('lockstep', 'lockstep.c', 'lockstep_bpf.c', include_directories: inc,
     dependencies: [dep_uring, dep_bpf], build_by_default: has_valgrind)
-executable('cost_load', 'cost_load.c', include_directories: inc, link_with: [lockstep, libxbd],
+# A RUNPATH lets scripts/bench choose another commit's library. Not every linker writes one by default.
+executable('cost_load', 'cost_load.c', link_args: '-Wl,--enable-new-dtags', include_directories: inc, link_with: [lockstep, libxbd],
     build_by_default: has_valgrind)
 executable('cost_client', 'cost_client.c', include_directories: inc, link_with: lockstep, build_by_default: has_valgrind)

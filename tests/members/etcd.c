@@ -86,6 +86,7 @@ static bool listens_at(const struct sim_host *h, const char *url)
 {
 	char address[INET6_ADDRSTRLEN];
 
+	/* NOLINTNEXTLINE(clang-analyzer-nullability.*): every member has a URL */
 	return sscanf(url, "https://%45[^:]", address) == 1 && find_host(address) == h;
 }
 

@@ -91,6 +91,7 @@ static int read_token(struct cli *c, struct token *t)
 		is_found = scan_for_token(f, t);
 	if (f && f != stdin)
 		fclose(f);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Stream): fopen() never returns stdin */
 	return is_found ? 0
 			: cli_error(c, -EKEYREJECTED,
 				    "the token is mistyped or incomplete: copy it again");

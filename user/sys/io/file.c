@@ -110,6 +110,7 @@ int file_replace(const char *path, const char *text)
 	if (err)
 		return err;
 	(void)fchmod(f.fd, mode); /* undo the umask; fails only where files have no modes */
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Stream): errno is not 0 after a failure */
 	fputs(text, f.out);
 	return file_commit(&f, 0);
 }

@@ -19,7 +19,7 @@ int __wrap_ioctl(int fd, unsigned long request, struct ifreq *req)
 {
 	struct ethtool_rxnfc *r = (void *)req->ifr_data;
 
-	switch (*(uint32_t *)(void *)req->ifr_data) {
+	switch (r->cmd) {
 	case ETHTOOL_SRXCLSRLINS:
 		rule = r->fs;
 		return 0;

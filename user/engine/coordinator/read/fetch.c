@@ -196,6 +196,7 @@ static int take_answer(struct co_op *op, const struct co_fetch *f)
 	}
 	if (f->req.res == -EIO && f->req.kind == CO_READ && op->req->step == REQ_FLATTENS &&
 	    request_lost_blocks(&f->req)) {
+		XBD_ASSERT(f->blocks);
 		take_readable(op, f,
 			      request_lost_blocks(&f->req) << first_bit(f->blocks) & f->blocks);
 		return 0;

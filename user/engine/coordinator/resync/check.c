@@ -80,6 +80,7 @@ void co_check_judge(struct co_shard *sh, struct co_job *j)
 {
 	uint64_t wrong[XBD_REPLICAS_MAX] = {0}, disputed[XBD_REPLICAS_MAX] = {0};
 
+	/* NOLINTNEXTLINE(bugprone-too-small-loop-variable): a region has 64 blocks */
 	for (j->block = 0; j->block < co_region_blocks(sh, j->region); j->block++) {
 		struct co_checksum_vote vote = co_version_vote_on_checksums(j);
 

@@ -67,7 +67,7 @@ static void find_tops(const struct xdp_ports *s, uint8_t address, struct ifaces 
 int xdp_find_entries(const struct xdp_ports *s, struct entries *out, struct reason *why)
 {
 	*out = (struct entries){0};
-	for (uint8_t a = 0; a < s->cfg.listen.n; a++) {
+	for (unsigned a = 0; a < s->cfg.listen.n; a++) {
 		struct ifaces tops;
 
 		find_tops(s, a, &tops);
@@ -87,7 +87,7 @@ int xdp_find_entries(const struct xdp_ports *s, struct entries *out, struct reas
 
 bool xdp_ports_are_routed(const struct xdp_ports *s)
 {
-	for (uint8_t a = 0; a < s->cfg.listen.n; a++)
+	for (unsigned a = 0; a < s->cfg.listen.n; a++)
 		if (is_routed(s, a))
 			return true;
 	return false;

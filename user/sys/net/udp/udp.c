@@ -123,7 +123,7 @@ static int open_listen(struct udp *u, const struct addresses *listen, char *why)
 {
 	if (listen->n > 1 && !has_any(listen))
 		return explain_bind_failure(-EADDRNOTAVAIL, listen->at, why);
-	for (uint8_t i = 0; i < listen->n; i++) {
+	for (unsigned i = 0; i < listen->n; i++) {
 		int err = listen->at[i].ss_family == AF_UNSPEC ? open_any(u)
 							       : open_socket(u, i, &listen->at[i]);
 

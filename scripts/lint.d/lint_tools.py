@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-TIDY_BASELINE = "41d2e7e472f80ee1aace1bc3f72c6dd57c09c3b7"  # all of it has passed clang-tidy and shellcheck
+TIDY_BASELINE = "97905a5e0392d236736cb38de9a369fb00509b47"  # all of it has passed clang-tidy and shellcheck
 BASELINE_AGE_MAX = 100  # commits
 
 

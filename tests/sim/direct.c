@@ -16,7 +16,8 @@
 
 #define READS_MAX 8u /* of one host and offer */
 
-void real_store_share_tables(struct rstore *st, void *(*map)(void *ctx, uint64_t bytes), void *ctx);
+void real_store_share_tables(struct rstore *st, void *(*map)(void *ctx, uint64_t bytes),
+			     void (*unmap)(void *ctx), void *ctx);
 struct shared_head *real_store_describe_shared(struct rstore *st);
 void real_store_admit_direct(struct rstore *st, uint32_t shard, uint32_t epoch, uint8_t slot);
 
@@ -76,12 +77,15 @@ void directs_free(struct sim *s)
 	s->directs = NULL;
 }
 
+/* Like the node, it has one mapping at a time. */
 static void *map_tables(void *store, uint64_t bytes)
 {
 	struct store *st = store;
 	struct directs *d = st->sim->directs;
 	struct offer *o = arena_get(&st->sim->arena, sizeof(*o));
 
+	if (d->current[st->host->id])
+		sim_fail(st->sim, "node %u maps its tables twice", st->host->id);
 	*o = (struct offer){.next = d->all, .store = st, .bytes = bytes, .ended_at = NEVER};
 	o->head = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	XBD_ASSERT(o->head != MAP_FAILED);
@@ -89,10 +93,21 @@ static void *map_tables(void *store, uint64_t bytes)
 	return o->head;
 }
 
+/* Exports may still read it. */
+static void unmap_tables(void *store)
+{
+	struct store *st = store;
+	struct offer **o = &st->sim->directs->current[st->host->id];
+
+	XBD_ASSERT(*o);
+	mprotect((*o)->head, (*o)->bytes, PROT_READ);
+	*o = NULL;
+}
+
 void directs_share(struct store *st)
 {
 	if (st->sim->opt.local >> st->host->id & 1)
-		real_store_share_tables(st->real, map_tables, st);
+		real_store_share_tables(st->real, map_tables, unmap_tables, st);
 }
 
 void directs_offer(struct host *h)
@@ -106,13 +121,12 @@ void directs_offer(struct host *h)
 
 void directs_withdraw(struct host *h)
 {
-	struct offer **o = &h->sim->directs->current[h->id];
+	struct offer *o = h->sim->directs->current[h->id];
 
-	if (!*o)
+	if (!o)
 		return;
-	(*o)->head->holder = 0;
-	(*o)->ended_at = h->sim->now;
-	*o = NULL;
+	o->head->holder = 0;
+	o->ended_at = h->sim->now;
 }
 
 void directs_admit(struct store *st, uint32_t shard, uint32_t epoch, uint8_t slot)

@@ -85,6 +85,7 @@ struct table_cache {
 	uint64_t bytes;
 	uint32_t deltas;
 	void *(*map)(void *ctx, uint64_t bytes); /* see store_share_tables */
+	void (*unmap)(void *ctx);
 	void *map_ctx;
 };
 

@@ -33,6 +33,16 @@ static void *map_tables(void *ctx, uint64_t bytes)
 	return NULL;
 }
 
+static void unmap_tables(void *ctx)
+{
+	struct node_direct *o = ctx;
+
+	XBD_ASSERT(o->memory && !o->head);
+	munmap(o->memory, o->bytes);
+	close(o->memory_fd);
+	*o = (struct node_direct){0};
+}
+
 void node_share_tables(struct node_daemon *d, const char *path)
 {
 	struct io_disk_info disk;
@@ -40,7 +50,7 @@ void node_share_tables(struct node_daemon *d, const char *path)
 	io_disk_info(d->disk, &disk);
 	/* Seeks cost far more than the node does, and it orders them among the volumes. */
 	if (disk.direct && !disk.memory && !d->conf->node.witness && !io_disk_is_hard_disk(path))
-		store_share_tables(d->store, map_tables, &d->direct);
+		store_share_tables(d->store, map_tables, unmap_tables, &d->direct);
 }
 
 /* False if this C library has another layout of a mutex. */
@@ -83,14 +93,6 @@ void node_withdraw_reads(struct node_daemon *d)
 
 void node_free_store(struct node_daemon *d)
 {
-	struct node_direct *o = &d->direct;
-
-	XBD_ASSERT(!o->head);
 	store_free(d->store);
 	d->store = NULL;
-	if (o->memory) {
-		munmap(o->memory, o->bytes);
-		close(o->memory_fd);
-	}
-	*o = (struct node_direct){0};
 }

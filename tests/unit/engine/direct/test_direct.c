@@ -26,8 +26,15 @@ static uint8_t blocks[XBD_OP_BLOCKS * XBD_BLOCK_SIZE];
 
 static void *map_tables(void *ctx, uint64_t size)
 {
+	assert_null(head);
 	bytes = size;
 	return head = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+}
+
+static void unmap_tables(void *ctx)
+{
+	assert_int_equal(munmap(head, bytes), 0);
+	head = NULL;
 }
 
 static void put(uint32_t block, uint32_t count)
@@ -65,7 +72,7 @@ static void open_store(const struct rig_opts *opts, uint32_t pages)
 	rig_init(&rig, opts);
 	assert_int_equal(rig_close(&rig), 0);
 	rig.st = rig_new_store(rig.fd);
-	store_share_tables(rig.st, map_tables, NULL);
+	store_share_tables(rig.st, map_tables, unmap_tables, NULL);
 	assert_int_equal(rig_open_store(&rig), 0);
 	store_describe_shared(rig.st)->holder = 1;
 	assert_null(direct_attach(&store, head, bytes, &head->store));
@@ -85,7 +92,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
 	rig_free(&rig);
-	return munmap(head, bytes);
+	return head != NULL;
 }
 
 /* True: it is answered, and all of its blocks are right. */
@@ -177,9 +184,8 @@ static void an_evicted_page_is_withdrawn(void **state)
 	for (uint32_t page = 1; page < 12; page++)
 		put(page * PAGE, 1);
 	assert_int_equal(rig_close(&rig), 0);
-	munmap(head, bytes);
 	rig.st = rig_new_store(rig.fd);
-	store_share_tables(rig.st, map_tables, NULL);
+	store_share_tables(rig.st, map_tables, unmap_tables, NULL);
 	assert_int_equal(rig_open_store(&rig), 0);
 	store_describe_shared(rig.st)->holder = 1;
 	assert_null(direct_attach(&store, head, bytes, &head->store));
@@ -201,6 +207,26 @@ static void an_evicted_page_is_withdrawn(void **state)
 	assert_false(begin(0, 1));
 	read_by_node(11 * PAGE);
 	assert_true(get(11 * PAGE, 1));
+}
+
+static void an_opening_that_starts_over_returns_its_first_mapping(void **state)
+{
+	rig_cache.spacemap = true;
+	open_store(&rig_small, 16);
+	rig_cache.spacemap = false;
+	rig.st->checkpoint.wanted = true;
+	rig_idle(&rig);
+	assert_true(st_has_spacemap(rig.st));
+	fakedisk_rot(rig.fd, spacemap_offset(rig.st, SPACEMAP_SLOTS) + 100, 1);
+	fakedisk_crash(rig.fd);
+	store_free(rig.st);
+	rig.st = rig_new_store(rig.fd);
+	store_force_spacemap(rig.st);
+	store_share_tables(rig.st, map_tables, unmap_tables, NULL);
+	assert_int_equal(rig_open_store(&rig), 0);
+	assert_true(rig.st->recover->is_retry);
+	assert_ptr_equal(store_describe_shared(rig.st), head);
+	read_by_node(0);
 }
 
 static void a_dropped_shard_leaves_no_page_to_its_successor(void **state)
@@ -314,6 +340,8 @@ int main(void)
 		TEST(holes_damage_and_scattered_blocks_are_for_the_node),
 		TEST(any_change_of_the_page_voids_a_read_in_flight),
 		cmocka_unit_test_teardown(an_evicted_page_is_withdrawn, tear_down),
+		cmocka_unit_test_teardown(an_opening_that_starts_over_returns_its_first_mapping,
+					  tear_down),
 		TEST(a_dropped_shard_leaves_no_page_to_its_successor),
 		TEST(only_a_living_node_admits_and_only_its_epoch_and_slot),
 		TEST(the_node_sees_samples_and_all_reads_of_an_overloaded_disk),

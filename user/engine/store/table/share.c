@@ -2,10 +2,12 @@
 /* Offers table pages to the exports of this host, and withdraws them: see shared.h. */
 #include "engine/store/table/pages.h"
 
-void store_share_tables(struct store *st, void *(*map)(void *ctx, uint64_t bytes), void *ctx)
+void store_share_tables(struct store *st, void *(*map)(void *ctx, uint64_t bytes),
+			void (*unmap)(void *ctx), void *ctx)
 {
-	XBD_ASSERT(!st->tables);
+	XBD_ASSERT(!st->tables && map && unmap);
 	st->table_cache.map = map;
+	st->table_cache.unmap = unmap;
 	st->table_cache.map_ctx = ctx;
 }
 

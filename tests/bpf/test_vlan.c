@@ -60,9 +60,8 @@ static uint32_t tagged_question(uint8_t *frame, uint16_t port)
 	peer_key_of(&key, (void *)&client);
 	peer.link.local = key.addr;
 	peer_key_of(&peer.key, (void *)&store);
-	frame_build(&head, &peer, port, &h, NULL, 0);
-	memcpy(frame, head.bytes, head.len);
-	memcpy(frame + head.len, &h, sizeof(h));
+	frame_build(&head, &peer, port, 0);
+	frame_fill(&(struct frame_place){.frame = frame}, &head, &h, NULL);
 	return head.len + (uint32_t)sizeof(h);
 }
 

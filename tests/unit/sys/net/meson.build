@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 foreach t : ['udp', 'peers', 'signing', 'pmtu', 'pmtu_search', 'ping', 'xdp_health', 'rights', 'breaker',
-    'netlink_watch', 'queue_share', 'xsk_layout', 'forward', 'offload_check', 'trial', 'path_switch']
+    'netlink_watch', 'queue_share', 'xsk_layout', 'forward', 'offload_check', 'trial', 'path_switch', 'frame']
     test('net-' + t, executable('test-net-' + t, 'test_' + t + '.c', include_directories: inc,
         dependencies: [net, dep_cmocka]), suite: t == 'pmtu_search' ? slow_unit : 'unit')
 endforeach

@@ -156,23 +156,7 @@ static uint8_t *write_ip6(uint8_t *at, const struct peer *p, uint32_t udp_len)
 	return at + sizeof(ip);
 }
 
-/* UDP over IPv6 must have a checksum; over IPv4 it may be left out, and our own ones cover all. */
-static uint16_t udp6_checksum(const struct peer *p, const struct udphdr *udp, const void *h,
-			      const void *body, uint32_t body_len)
-{
-	uint64_t acc = (uint64_t)udp->len + XBD_NTOHS(IPPROTO_UDP);
-	uint16_t check;
-
-	acc = add_words(acc, &p->link.local, sizeof(p->link.local));
-	acc = add_words(acc, &p->key.addr, sizeof(p->key.addr));
-	acc = add_words(acc, udp, sizeof(*udp));
-	acc = add_words(acc, h, sizeof(struct xbd_hdr));
-	check = finish_checksum(add_words(acc, body, body_len));
-	return check ? check : 0xffff;
-}
-
-void frame_build(struct frame_head *head, const struct peer *p, uint16_t port, const void *h,
-		 const void *body, uint32_t body_len)
+void frame_build(struct frame_head *head, const struct peer *p, uint16_t port, uint32_t body_len)
 {
 	uint32_t udp_len = (uint32_t)(sizeof(struct udphdr) + sizeof(struct xbd_hdr)) + body_len;
 	bool v4 = peer_key_is_ipv4(&p->key);
@@ -186,8 +170,62 @@ void frame_build(struct frame_head *head, const struct peer *p, uint16_t port, c
 	XBD_ASSERT(p->link.known && body_len + sizeof(struct xbd_hdr) <= XBD_PACKET_MAX);
 	at = write_eth(head->bytes, p, v4 ? ETH_P_IP : ETH_P_IPV6);
 	at = v4 ? write_ip4(at, p, udp_len) : write_ip6(at, p, udp_len);
-	if (!v4)
-		udp.check = udp6_checksum(p, &udp, h, body, body_len);
 	memcpy(at, &udp, sizeof(udp));
 	head->len = (uint32_t)(at + sizeof(udp) - head->bytes);
+
+	/* Both IP headers end with their addresses. */
+	head->sum = add_words((uint64_t)udp.len + XBD_NTOHS(IPPROTO_UDP), &udp, sizeof(udp));
+	head->sum = v4 ? add_words(head->sum, at - 8, 8) : add_words(head->sum, at - 32, 32);
+}
+
+typedef uint64_t quad __attribute__((vector_size(32), aligned(1), may_alias));
+
+/* Reads each byte once: a guest may change its buffer meanwhile. */
+[[gnu::always_inline]] static inline uint64_t copy_words(uint64_t acc, uint8_t *to,
+							 const uint8_t *from, uint32_t len)
+{
+	quad all = {}, high = {};
+	size_t at = 0;
+
+#pragma GCC unroll 4
+	for (; at + sizeof(quad) <= len; at += sizeof(quad)) {
+		quad q = *(const volatile quad *)(from + at);
+
+		*(quad *)(to + at) = q;
+		all += q;
+		high += q >> 32;
+	}
+	all += high - (high << 32); /* the sum of the low halves, and that of the high ones */
+	if (at < len) {
+		memcpy(to + at, from + at, len - at);
+		acc = add_words(acc, to + at, len - (uint32_t)at);
+	}
+	return acc + all[0] + all[1] + all[2] + all[3];
+}
+
+/* IPv4 allows a datagram without a checksum, but the receiver's GRO does not merge it. */
+#ifdef __x86_64__
+[[gnu::target_clones("avx2", "default")]]
+#endif
+static void fill(const struct frame_place *to, const struct frame_head *head, const void *h,
+		 const uint8_t *body)
+{
+	uint8_t *at = to->frame + head->len;
+	uint64_t sum;
+	uint16_t check;
+
+	memcpy(to->frame, head->bytes, sizeof(head->bytes));
+	sum = copy_words(head->sum, at, h, sizeof(struct xbd_hdr));
+	sum = copy_words(sum, at + sizeof(struct xbd_hdr), body, to->first);
+	if (to->rest)
+		sum = copy_words(sum, to->next, body + to->first, to->rest);
+	check = finish_checksum(sum) ?: 0xffff;
+	memcpy(at - sizeof(check), &check, sizeof(check));
+}
+
+void frame_fill(const struct frame_place *to, const struct frame_head *head, const void *h,
+		const uint8_t *body)
+{
+	XBD_ASSERT(!to->rest || to->first % 2 == 0);
+	fill(to, head, h, body);
 }

@@ -29,15 +29,25 @@ unsigned frame_parse(struct xbd_packet *frames, unsigned count, unsigned ifindex
 
 /* The headers below ours. */
 struct frame_head {
+	uint64_t sum; /* their share of the UDP checksum */
 	uint32_t len;
 	uint8_t bytes[FRAME_HEAD_MAX];
 };
 
 /*
- * Makes *head fit a datagram of `body_len` bytes behind the xbd header h. port: our UDP port,
+ * Makes *head fit every datagram with `body_len` bytes behind its xbd header. port: our UDP port,
  * network byte order.
  */
-void frame_build(struct frame_head *head, const struct peer *p, uint16_t port, const void *h,
-		 const void *body, uint32_t body_len);
+void frame_build(struct frame_head *head, const struct peer *p, uint16_t port, uint32_t body_len);
+
+/* Where a frame goes: its headers and `first` bytes of the body, then the `rest` of that. */
+struct frame_place {
+	uint8_t *frame, *next;
+	uint32_t first, rest;
+};
+
+/* Writes a frame with the xbd header h, and its UDP checksum. */
+void frame_fill(const struct frame_place *to, const struct frame_head *head, const void *h,
+		const uint8_t *body);
 
 #endif

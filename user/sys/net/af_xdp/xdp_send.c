@@ -26,13 +26,10 @@ static void send_packets(const struct xdp *x, struct xskq *q, const struct peer 
 			 const void *const *header, const uint8_t *const *body, uint32_t n,
 			 uint32_t len)
 {
-	uint32_t alike = peer_key_is_ipv4(&to->key) ? n : 1; /* IPv6 has a checksum for each */
 	struct frame_head head = {0};
 
-	for (uint32_t i = 0; i < n; i += alike) {
-		frame_build(&head, to, x->at.port, header[i], body[i], len);
-		xskq_send(q, &head, header + i, body + i, alike, len);
-	}
+	frame_build(&head, to, x->at.port, len);
+	xskq_send(q, &head, header, body, n, len);
 }
 
 static void send_sealed(struct xdp *x, struct xskq *q, const struct peer *to,

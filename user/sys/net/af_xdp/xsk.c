@@ -348,18 +348,15 @@ void xskq_send(struct xskq *q, const struct frame_head *below, const void *const
 	uint32_t head = below->len + (uint32_t)sizeof(struct xbd_hdr), at = 0;
 	uint32_t first = min_u64(body_len, XSK_FRAME - head), rest = body_len - first;
 	uint32_t frames = rest ? 2 * n : n, got = xsk_ring_prod__reserve(&q->tx, frames, &at);
+	struct frame_place to = {.first = first, .rest = rest};
 
 	XBD_ASSERT(got == frames && q->nfree >= frames && (!rest || q->multibuf));
 	q->queued += frames;
 	for (unsigned i = 0; i < n; i++) {
-		uint8_t *frame = queue_frame(q, at++, head + first, rest ? XDP_PKT_CONTD : 0);
-
-		memcpy(frame, below->bytes, sizeof(below->bytes));
-		memcpy(frame + below->len, header[i], sizeof(struct xbd_hdr));
-		if (first)
-			memcpy(frame + head, body[i], first);
+		to.frame = queue_frame(q, at++, head + first, rest ? XDP_PKT_CONTD : 0);
 		if (rest)
-			memcpy(queue_frame(q, at++, rest, 0), body[i] + first, rest);
+			to.next = queue_frame(q, at++, rest, 0);
+		frame_fill(&to, below, header[i], body[i]);
 	}
 }
 

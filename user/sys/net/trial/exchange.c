@@ -53,7 +53,7 @@ bool exchange_send(struct exchange *e, uint32_t len, bool by_xdp)
 			      (const struct sockaddr *)&e->node.sa, e->node.sa_len) >= 0;
 	if (!xskq_room(e->xsk, 1, len, &unused))
 		return false;
-	frame_build(&head, &e->node, e->port, &packet.h, packet.body, len);
+	frame_build(&head, &e->node, e->port, len);
 	xskq_send(e->xsk, &head, &(const void *){&packet.h}, &(const uint8_t *){packet.body}, 1,
 		  len);
 	xskq_flush(e->xsk, &unused);

@@ -11,6 +11,7 @@ foreach name, suite : {'metrics_are_served': slow_unit, 'man_pages_are_well_form
 endforeach
 test('cli-documented_paths_are_packaged', find_program('documented_paths_are_packaged.sh'),
     args: [meson.project_build_root()], depends: man_targets, suite: slow_unit)
+test('cli-clients_check_their_machine', find_program('clients_check_their_machine.sh'), suite: 'unit')
 test('cli-package_versions_name_the_system', find_program('package_versions_name_the_system.sh'), suite: 'unit')
 test('cli-other_users_are_not_trusted', find_program('other_users_are_not_trusted'), args: [xbd], suite: 'unit',
     timeout: 120)

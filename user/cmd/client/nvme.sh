@@ -26,12 +26,17 @@ check_machine() {
 	[ "$(cat /etc/nvme/hostnqn 2>/dev/null)" = "$nqn" ] ||
 		fail "this is not client $client: /etc/nvme/hostnqn must be $nqn"
 	modprobe nvme-tcp || fail "this kernel has no module nvme-tcp"
-	grep -qs Y /sys/module/nvme_core/parameters/multipath ||
+	# A kernel that always has multipath, as that of RHEL 10, lacks the switch.
+	[ -e /sys/module/nvme_core/parameters/iopolicy ] ||
+		fail "this kernel has no NVMe multipath: use one with CONFIG_NVME_MULTIPATH"
+	! grep -qs N /sys/module/nvme_core/parameters/multipath ||
 		fail "NVMe multipath is off: boot with nvme_core.multipath=Y"
 	[ -z "$secret" ] || grep -qw nvme_auth_negotiate /proc/kallsyms ||
 		fail "this kernel has no NVMe authentication: upgrade it, or run" \
 			"\"xbd client rekey $client --no-secret --address ADDRESS\""
 	[ -z "$keys" ] || command -v tlshd >/dev/null || fail "tlshd is missing: install the package ktls-utils"
+	[ -z "$keys" ] || nvme version | awk -F '[ .]' 'NR == 1 { exit $3 * 100 + $4 < 209 }' ||
+		fail "this nvme-cli cannot import keys for TLS: install version 2.9 or newer"
 }
 
 # Prints the directories in sysfs of the controllers of the volume with UUID $1.

@@ -8,6 +8,8 @@
 #include "cmd/host.h"
 #include "ops/host/apply.h"
 #include "ops/host/nics.h"
+#include "ops/host/record.h"
+#include "ops/unit.h"
 #include "sys/io/file.h"
 
 /* ctx: a list for --json, or NULL. The next step may cut off the terminal for some seconds. */
@@ -94,9 +96,36 @@ static int undo(struct cli *c, bool cards_only)
 	return err;
 }
 
+/* A node without its settings would not start again, and that shows only at the next boot. */
+static int check_no_node_is_enabled(struct cli *c)
+{
+	char dir[CONF_PATH_MAX], why[CONF_WHY_MAX], unit[XBD_NAME_MAX + 16];
+	json_auto_t *record = NULL;
+	const char *name;
+	json_t *store;
+
+	if (!unit_has_systemd() || conf_node_dir(c->line.config, dir, sizeof(dir)))
+		return CMD_OK;
+	record = record_load(dir, why, sizeof(why));
+	if (!record)
+		return cli_error(c, -XBD_ECONFIG, "%s", why);
+	json_object_foreach(json_object_get(record, "stores"), name, store)
+	{
+		snprintf(unit, sizeof(unit), "xbdd@%s.service", name);
+		if (!unit_control("is-enabled", unit))
+			return cli_error(
+				c, -EBUSY,
+				"node %s could not start without its settings: \"xbd host "
+				"pause\" restores only the NICs; to give the node up, drain "
+				"and remove it, and run \"systemctl disable --now xbdd@%s\"",
+				name, name);
+	}
+	return CMD_OK;
+}
+
 int cmd_host_undo(struct cli *c)
 {
-	return undo(c, false);
+	return check_no_node_is_enabled(c) ?: undo(c, false);
 }
 
 int cmd_host_pause(struct cli *c)

@@ -28,6 +28,7 @@ cat >"$dir/bin/systemctl" <<END
 echo "\$*" >>$dir/calls
 case "\$*" in
 show*) echo "a disk is slow" ;;
+*'is-enabled xbdd@n1.service') [ ! -e $dir/disabled ] ;;
 *'start xbdd@n1.service')
 	[[ \$* != *restart* ]] || kill \$(cat $dir/pid)
 	while [[ \$* = *restart* ]] && kill -0 \$(cat $dir/pid); do sleep 0.1; done
@@ -121,4 +122,9 @@ echo data >"$dir/data"
 while [ -S "$dir/run/node-n1.sock" ]; do sleep 0.1; done
 says 'already contains data' node join "$dir/data" --replaces n1
 ! grep -q 'stop xbdd' "$dir/calls" || { echo "FAIL: a refused replacement has stopped the node"; bad=1; }
+
+says 'node n1 could not start without its settings' host undo
+[ -s "$dir/node/n1.conf" ] || { echo "FAIL: an enabled node has lost its settings"; bad=1; }
+touch "$dir/disabled"
+says "rm $dir/node/n1.conf" host undo
 exit $bad

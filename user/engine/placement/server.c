@@ -275,6 +275,7 @@ static void give_addresses(struct server_plan *p, const struct server *s)
 
 struct queues {
 	uint64_t all;	/* that each card below an address has */
+	uint64_t near;	/* whose interrupts are on the card's NUMA node, on each of them */
 	uint64_t taken; /* by stores, on any of them */
 	bool steers;
 };
@@ -292,10 +293,20 @@ static uint32_t kernel_share(uint32_t queues)
 	return n < 4 ? 1 : n / 4;
 }
 
+/* Drivers such as mlx5 give the first queues to the CPUs of the NIC's NUMA node, one each. */
+static uint64_t find_near_queues(const struct server *s, const struct server_card *c)
+{
+	uint32_t cpus = 0;
+
+	for (size_t i = 0; i < s->cpus; i++)
+		cpus += s->cpu[i].numa == c->numa;
+	return c->numa < 0 || !cpus ? UINT64_MAX : first_bits(cpus);
+}
+
 static struct queues read_queues(const struct server *s, const uint64_t *taken,
 				 const struct server_address *a)
 {
-	struct queues q = {.all = UINT64_MAX};
+	struct queues q = {.all = UINT64_MAX, .near = UINT64_MAX};
 
 	for (uint32_t i = 0; i < a->cards; i++) {
 		const struct server_card *c = &s->card[a->card[i]];
@@ -304,6 +315,7 @@ static struct queues read_queues(const struct server *s, const uint64_t *taken,
 			continue;
 		q.steers = true;
 		q.all &= first_bits(c->queues);
+		q.near &= find_near_queues(s, c);
 		q.taken |= taken[a->card[i]];
 	}
 	return q;
@@ -336,6 +348,7 @@ static void give_queue(struct server_seat *seat, const struct server *s, uint64_
 		uint32_t count = (uint32_t)__builtin_popcountll(q.all);
 
 		left = q.all & ~q.taken & ~first_bits(kernel_share(count));
+		left = left & q.near ?: left;
 		/* From the top, so that RSS keeps all other queues. */
 		seat->queues = q.steers && left ? 1ull << (63 - __builtin_clzll(left)) : 0;
 		if (!seat->queues)

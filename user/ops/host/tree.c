@@ -120,6 +120,26 @@ void tree_link(char *buf, size_t size, const char *fmt, ...)
 	snprintf(buf, size, "%s", tree_last(target));
 }
 
+/* The disk of NVMe multipath belongs to a subsystem, which only links to its controllers. */
+static int32_t find_subsystem_numa(const char *dir)
+{
+	struct tree_names names = tree_list("%s", dir);
+	int32_t numa = -1;
+	bool is_first = true;
+
+	for (size_t i = 0; i < names.n; i++) {
+		int32_t own;
+
+		if (!tree_exists("%s/%s/cntlid", dir, names.name[i]))
+			continue;
+		own = (int32_t)tree_number(-1, "%s/%s/numa_node", dir, names.name[i]);
+		numa = is_first || own == numa ? own : -1;
+		is_first = false;
+	}
+	tree_free(&names);
+	return numa;
+}
+
 int32_t tree_numa(const char *root, const char *device)
 {
 	char top[PATH_MAX], dir[PATH_MAX], sys[PATH_MAX];
@@ -132,6 +152,8 @@ int32_t tree_numa(const char *root, const char *device)
 	while (strlen(dir) > len && !strncmp(dir, top, len)) {
 		if (tree_exists("%s/numa_node", dir))
 			return (int32_t)tree_number(-1, "%s/numa_node", dir);
+		if (tree_exists("%s/subsysnqn", dir))
+			return find_subsystem_numa(dir);
 		*strrchr(dir, '/') = 0;
 	}
 	return -1;

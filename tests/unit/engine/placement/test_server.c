@@ -136,9 +136,21 @@ static void test_core_and_card_are_near_the_disk(void **state)
 	}
 }
 
+static void test_queues_near_the_card_are_given_first(void **state)
+{
+	build(18, 64, 64, 2);
+	server.addresses = 1;
+	make_plan();
+	each_store_has_its_own(16);
+	assert_int_equal(plan.seat[0].queues, 1ull << 31);
+	assert_int_equal(plan.seat[15].queues, 1ull << 16);
+	assert_int_equal(plan.seat[16].queues, 1ull << 63);
+	assert_int_equal(plan.kernel_queues[0], 16);
+}
+
 static void test_cards_below_one_address_give_the_same_queue(void **state)
 {
-	build(4, 16, 32, 2);
+	build(4, 32, 32, 2);
 	card[1].queues = 16;
 	address[0] = (struct server_address){.text = "10.0.0.1", .card = {0, 1}, .cards = 2};
 	server.addresses = 1;
@@ -427,6 +439,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_disks_get_port_queue_and_core_of_their_own),
 		cmocka_unit_test(test_core_and_card_are_near_the_disk),
+		cmocka_unit_test(test_queues_near_the_card_are_given_first),
 		cmocka_unit_test(test_cards_below_one_address_give_the_same_queue),
 		cmocka_unit_test(test_only_the_fastest_cards_are_used),
 		cmocka_unit_test(test_without_queues_left_udp_sockets_serve),

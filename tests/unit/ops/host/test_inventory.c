@@ -19,7 +19,8 @@
 #include "ops/host/tree.h"
 #include "engine/store/internal.h"
 
-#define PCI "sys/devices/pci0000:00"
+#define PCI	  "sys/devices/pci0000:00"
+#define SUBSYSTEM "sys/devices/virtual/nvme-subsystem/nvme-subsys0"
 
 static char root[64];
 static struct inventory inv;
@@ -215,6 +216,24 @@ static void devices_of_the_network_are_not_touched(void **state)
 	assert_null(read_disk("nbd0"));
 }
 
+static void a_multipath_disk_is_near_its_controllers(void **state)
+{
+	char disk[128];
+
+	put(PCI "/0000:81:00.0/nvme/nvme0/numa_node", "1\n");
+	put(PCI "/0000:81:00.0/nvme/nvme0/cntlid", "1\n");
+	put(PCI "/0000:01:00.0/nvme/nvme1/numa_node", "0\n");
+	put(PCI "/0000:01:00.0/nvme/nvme1/cntlid", "2\n");
+	put(SUBSYSTEM "/subsysnqn", "nqn\n");
+	put(SUBSYSTEM "/nvme0n1/size", "4194304\n");
+	put_link(SUBSYSTEM "/nvme0", "../../../pci0000:00/0000:81:00.0/nvme/nvme0");
+	snprintf(disk, sizeof(disk), "%s/" SUBSYSTEM "/nvme0n1", root);
+	assert_int_equal(tree_numa(root, disk), 1);
+
+	put_link(SUBSYSTEM "/nvme1", "../../../pci0000:00/0000:01:00.0/nvme/nvme1");
+	assert_int_equal(tree_numa(root, disk), -1);
+}
+
 static void a_partition_is_near_its_disks_numa_node(void **state)
 {
 	put_disk("sda", "0000:01:00.0", "3\n", "8:0\n");
@@ -329,6 +348,7 @@ int main(void)
 		T(a_blank_disk_is_a_candidate),
 		T(disks_in_use_say_by_whom),
 		T(devices_of_the_network_are_not_touched),
+		T(a_multipath_disk_is_near_its_controllers),
 		T(a_partition_is_near_its_disks_numa_node),
 		T(serial_numbers_are_found_below_partitions_and_mappings),
 		T(cards_are_read_other_interfaces_are_not),

@@ -1,13 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # Connects Kubernetes to xbd-csi.service, which runs on the nodes. See xbd-csi(8).
 # The pods open no ports. They use the host's network so that they do not depend on the pod network.
-# Deleting this namespace also deletes the keys of encrypted volumes in it.
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: xbd-csi
-  labels: {pod-security.kubernetes.io/enforce: privileged} # for hostPath and hostNetwork
----
+# Apply namespace.yaml first.
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata: {name: csi.xbd}

@@ -153,6 +153,7 @@ redirect_driver() {
 }
 
 apply_manifest() {
+	kubectl apply --warnings-as-errors -f "$(root_of 1)/usr/share/xbd-csi/namespace.yaml"
 	kubectl apply --warnings-as-errors -f "$(root_of 1)/usr/share/xbd-csi/xbd.yaml"
 }
 

@@ -24,7 +24,8 @@ xbd_csi = executable('xbd-csi', 'attachment.c', 'controller.c', 'create.c', 'fil
     'mounts.c', 'node.c', 'run.c', 'server.c', 'snapshots.c', 'volumes.c', 'api.c', 'reconcile.c', 'watcher.c',
     csi_decisions_src, dependencies: [csi_parser, device, dep_blkid, dep_jansson], install: true)
 
-install_data('../../../scripts/kubernetes/xbd.yaml', '../../../scripts/kubernetes/snapshot-class.yaml',
+install_data('../../../scripts/kubernetes/namespace.yaml', '../../../scripts/kubernetes/xbd.yaml',
+    '../../../scripts/kubernetes/snapshot-class.yaml',
     install_dir: get_option('datadir') / 'xbd-csi')
 configure_file(input: '../systemd/xbd-csi.service.in', output: 'xbd-csi.service', configuration: unit_paths,
     install: true, install_dir: systemd_dir)

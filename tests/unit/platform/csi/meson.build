@@ -8,6 +8,7 @@ test('csi-filesystem',
 test('csi-decisions',
     executable('test_csi_decisions', 'test_decisions.c', csi_decisions_src, dependencies: [csi_parser, dep_jansson, dep_cmocka]),
     suite: 'unit')
+test('csi-removal', find_program('removal_keeps_the_keys'), suite: 'unit')
 test('csi-watcher', find_program('watcher_acts_only_on_what_it_has_judged'), args: xbd_csi, suite: ['unit', 'full'],
     timeout: 180)
 csi_python = custom_target('csi_python', input: csi_proto, output: 'csi_pb2.py', build_by_default: true,

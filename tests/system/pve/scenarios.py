@@ -54,6 +54,23 @@ def life_cycle():
     two.call("free_image", "vm-102-disk-0")
 
 
+def prefixes():
+    """Each host stands for a Proxmox VE cluster of its own."""
+    def hook(host, name, settings):
+        return host.call_raw(name, "tank", settings)["error"]
+
+    expect(hook(one, "on_add_hook", {}), "", "the first storage")
+    expect("already has tank.storage" in hook(two, "on_add_hook", {}), True, "a second one, before any disk")
+    disk = one.call("alloc_image", 100, "raw", None, 4096)
+    expect(one.list_names(), [disk], "disks")
+    expect(hook(one, "on_delete_hook", {}), "", "the removal")
+    expect(f"already has tank.{disk}" in hook(two, "on_add_hook", {}), True, "a second one, beside a disk")
+    for prefix in "other", "tank":
+        for name in "on_add_hook", "on_delete_hook", "on_delete_hook":
+            expect(hook(two, name, {"xbd-prefix": prefix}), "", f"{name} with the prefix {prefix}")
+    one.call("free_image", disk)
+
+
 def names():
     for api, wanted in (11, 11), (15, 15), (16, 15):
         expect(one.call_raw("api", api=api)["results"], [wanted], "API version")

@@ -27,6 +27,11 @@ sub prefix ($storeid, $scfg) {
     return fit($scfg->{'xbd-prefix'} // $storeid, PREFIX_MAX) . '.';
 }
 
+# The empty volume that reserves a storage's prefix.
+sub marker ($storeid, $scfg) {
+    return prefix($storeid, $scfg) . 'storage';
+}
+
 sub is_exact ($volname) {
     return substr($volname, -length(EXACT)) eq EXACT;
 }

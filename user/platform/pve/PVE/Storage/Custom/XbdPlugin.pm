@@ -239,6 +239,25 @@ my sub create_volume ($scfg, $volume, $size) {
         pass_options($scfg, 'nodes', 'class', $replicas == 2 ? 'witness' : ()));
 }
 
+# Two Proxmox VE clusters with one prefix would use and delete each other's disks. A storage has no disks at first, so
+# an empty volume reserves the name. A prefix that the user has chosen may be in use: that adopts its disks.
+sub on_add_hook ($class, $storeid, $scfg, @) {
+    my $marker = Xbd::Names::marker($storeid, $scfg);
+    my $prefix = Xbd::Names::prefix($storeid, $scfg);
+    my @taken = map { "$prefix$_" } list_names($storeid, $scfg);
+    die "the xbd cluster already has $taken[0], perhaps of another Proxmox VE cluster: choose another --xbd-prefix, "
+        . "or adopt those disks with --xbd-prefix $storeid\n" if @taken && !defined $scfg->{'xbd-prefix'};
+    create_volume($scfg, $marker, BLOCK_SIZE) if !grep { $_ eq $marker } @taken;
+    return;
+}
+
+sub on_delete_hook ($class, $storeid, $scfg, @) {
+    my $marker = Xbd::Names::marker($storeid, $scfg);
+    warn "the volume $marker is left: $@"
+        if !eval { xbd('volume', 'delete', $marker) } && $Xbd::Command::error_code ne 'NOT_FOUND';
+    return;
+}
+
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @) {
     die "xbd stores only the format raw, not $format\n" if $format ne 'raw';
     my $is_exact = needs_exact_size($name, $kib * 1024);

@@ -113,7 +113,7 @@ void device_unlink(const char *volume)
 }
 
 static int resume(const struct device_request *r, const struct device_source *s,
-		  const struct mapped_device *d, char *why)
+		  struct mapped_device *d, char *why)
 {
 	int err;
 
@@ -144,8 +144,11 @@ static int resume(const struct device_request *r, const struct device_source *s,
 				   "%u: run \"xbd unmap %s\" first",
 				   s->volume, d->name, d->sector_size, s->volume);
 	err = d->is_ublk ? ublk_resume(r, s, d, why) : nbd_resume(s, d, why);
+	if (err || d->is_ublk || s->size == d->size)
+		return err;
 	/* The kernel scans an NBD device again after it has grown. */
-	return !err && s->size != d->size && is_unprobed(s->volume) ? partitions_drop(d, why) : err;
+	d->size = s->size;
+	return is_unprobed(s->volume) ? partitions_drop(d, why) : partitions_scan(d, why);
 }
 
 bool device_prefers_ublk(const struct xbd_conf *conf)

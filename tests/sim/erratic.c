@@ -64,10 +64,6 @@ void erratic_init(struct fdisk *fd)
 	e = fd->erratic = arena_zero(&s->arena, sizeof(*e));
 	e->kinds = draw_subset(&p, PAGE_KINDS);
 	e->faults = draw_subset(&p, PAGE_UNREADABLE + 1);
-	/* Outside the journal's tail, no store can tell one such block from another. */
-	if (s->opt.data == PATTERN_OWN_CRC)
-		e->faults = (e->faults | 1u << PAGE_FAILED) &
-			    ~(1u << PAGE_DROPPED | 1u << PAGE_MISDIRECTED);
 	e->stalls = prng_percent(&p, 50);
 	e->prng = prng_make(prng_next(&p), s->uuids);
 	e->journal_at = sb->journal_at / FD_PAGE;
@@ -187,8 +183,7 @@ static enum page_fault draw_fault(struct fdisk *fd, enum page_kind kind, const v
 		e->again[kind].left--;
 		return PAGE_DROPPED_AGAIN;
 	}
-	if (e->stalled && kind == PAGE_DATA && fd->sim->opt.data != PATTERN_OWN_CRC &&
-	    prng_percent(&e->prng, 20))
+	if (e->stalled && kind == PAGE_DATA && prng_percent(&e->prng, 20))
 		return PAGE_DROPPED;
 	if (!(e->kinds >> kind & 1) || !(e->faults >> fault & 1) ||
 	    !prng_permille(&e->prng, fd->sim->opt.erratic * kinds[kind].weight) ||
@@ -268,7 +263,7 @@ static void damage(struct fdisk *fd, enum page_fault fault)
 	uint32_t page = pick_victim(fd), n = prng_percent(p, 70) ? 1 : prng_range(p, 2, 8);
 	uint64_t content[FD_PAGE / 8] = {0};
 
-	if (fault == PAGE_UNREADABLE || prng_percent(p, 70) || fd->sim->opt.data == PATTERN_OWN_CRC)
+	if (fault == PAGE_UNREADABLE || prng_percent(p, 70))
 		for (unsigned i = 0; i < FD_PAGE / 8; i++)
 			content[i] = prng_next(p);
 	for (; n-- && page < fd->npages; page++)

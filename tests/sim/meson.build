@@ -156,6 +156,9 @@ test('simulator, real store with mapped extents', by_length,
     suite: 'sim', timeout: 600)
 test('simulator, one disk drops, misdirects and fails writes', sim,
     args: ['--scenario', 'erratic', '--seeds', sanitized ? '10' : '40', '--jobs', '2'], suite: 'sim', timeout: 300)
+test('simulator, dropped and misdirected blocks that end in their own CRC32C',
+    find_program('../control/units/fails_without.sh'), suite: 'sim', timeout: 300,
+    args: ['TAG_DATA', sim, '--scenario', 'erratic', '--set', 'data=1', '--seeds', '20'])
 # --all-faults checks the scenario, not the product: with that many seeds, each fault must hit each kind of page.
 if not sanitized
     test('simulator, one disk drops, misdirects and fails writes, fresh seeds', by_length,

@@ -2,9 +2,9 @@
 /* Damage to the disk of a real store: to contents of blocks, and to what it knows of them. */
 #include <string.h>
 
-#include "base/crc32c.h"
 #include "base/error.h"
 #include "base/uuid.h"
+#include "engine/store/tag.h"
 #include "fdisk.h"
 #include "ondisk.h"
 #include "rstore.h"
@@ -13,9 +13,10 @@
 static bool holds_version(const struct mdisk *d, uint32_t page, unsigned shard, uint32_t block,
 			  const struct mblock *b)
 {
-	const void *data = d->fd->page[page].now;
+	const struct tag_key k = {d->sim->seed, d->sim->shard_id[shard], block, b->ver};
+	const uint8_t *data = d->fd->page[page].now;
 
-	return data && crc32c_block(d->sim->shard_id[shard], block, b->ver, data) == b->crc;
+	return data && tag_verify(k, 0, b->crc, data);
 }
 
 /* The last page before `end` with this version of the block, or npages. */
@@ -80,8 +81,7 @@ bool rstore_rot(struct mdisk *d, unsigned shard, uint32_t block)
 
 	if (page == d->fd->npages)
 		return false;
-	if (sealed(d, shard, block) && prng_percent(&d->sim->fault, 50) &&
-	    d->sim->opt.data != PATTERN_OWN_CRC) /* see erratic_init() */
+	if (sealed(d, shard, block) && prng_percent(&d->sim->fault, 50))
 		fdisk_misplace(d->fd, page);
 	else
 		fdisk_rot(d->fd, page);

@@ -62,7 +62,7 @@ corrupt() {
 	python3 - "$(store_of "$1")" "$2" <<-'END'
 		import mmap, os, re, sys
 		what = sys.argv[2]
-		pattern = re.compile(re.escape(bytes([int(what)]) * 4096) if what.isdigit() else what.encode(), re.S)
+		pattern = re.compile(re.escape(bytes([int(what)]) * 500) if what.isdigit() else what.encode(), re.S)
 		with open(sys.argv[1], "r+b") as f:
 		    store = mmap.mmap(f.fileno(), 0)
 		    at = hits = 0

@@ -3,6 +3,7 @@
 
 #include "base/guard.h"
 #include "base/minmax.h"
+#include "engine/store/tag.h"
 
 #define PAUSE_MIN_NS NS_MS /* a full queue of the disk is an error too */
 #define PAUSE_MAX_NS (10 * NS_S)
@@ -92,6 +93,7 @@ static bool look_up(const struct direct_store *s, struct direct_read *r)
 			if (!add_block(&s->head, &s->tables.page[p->frame], entry, i, r))
 				return false;
 	}
+	r->last_untagged = LOAD(s->tables.frame[r->page[0].frame].last_untagged);
 	return true;
 }
 
@@ -122,8 +124,21 @@ static bool is_unchanged(const struct direct_store *s, const struct direct_read 
 	return is_admitted(s, &r->request);
 }
 
+/* The coordinator verifies the result while it copies it. */
+static void remove_tags(const struct direct_store *s, const struct direct_read *r, uint8_t *data)
+{
+	const uint64_t last_untagged = r->last_untagged;
+	struct tag_key k = {s->head.seed, r->request.shard, r->request.block};
+
+	for (uint32_t i = 0, n = r->request.count; i < n; i++, k.block++, data += FMT_PAGE) {
+		k.ver = r->ver[i];
+		if (!tag_is_absent(k, last_untagged, r->crc[i], data))
+			tag_toggle(k, data);
+	}
+}
+
 const struct xbd_send *direct_end(struct direct_store *s, uint64_t now_ns,
-				  const struct direct_read *r, const uint8_t *blocks, int err,
+				  const struct direct_read *r, uint8_t *blocks, int err,
 				  struct xbd_send *out)
 {
 	s->error = err;
@@ -136,6 +151,7 @@ const struct xbd_send *direct_end(struct direct_store *s, uint64_t now_ns,
 	s->pause_ns = 0;
 	if (!is_unchanged(s, r))
 		return NULL;
+	remove_tags(s, r, blocks);
 	*out = r->request;
 	out->type = XBD_T_DATA;
 	out->body = blocks;

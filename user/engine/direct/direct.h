@@ -39,6 +39,7 @@ struct direct_read {
 		uint64_t turn;
 	} page[2];
 	uint32_t runs, pages;
+	uint64_t last_untagged;
 	uint64_t ver[XBD_OP_BLOCKS];
 	uint32_t crc[XBD_OP_BLOCKS];
 };
@@ -55,7 +56,7 @@ bool direct_begin(struct direct_store *s, uint64_t now_ns, const struct xbd_send
  * the node would have sent, which is in *out, or NULL if the node has to answer.
  */
 const struct xbd_send *direct_end(struct direct_store *s, uint64_t now_ns,
-				  const struct direct_read *r, const uint8_t *blocks, int err,
+				  const struct direct_read *r, uint8_t *blocks, int err,
 				  struct xbd_send *out);
 
 #endif

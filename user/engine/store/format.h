@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The bytes of a store on disk, formats 2 to 5. Little endian, everything in units of 4 KiB.
+ * The bytes of a store on disk, formats 2 to 9. Little endian, everything in units of 4 KiB.
  *
  *   zone S  superblock, 4 copies: at 0, 256 KiB, 512 KiB and in the last 4 KiB
  *   zone H  shard pages: shards_max pages, then all of them again (second copy)
@@ -16,6 +16,9 @@
  * Formats 4 and 5 are 2 and 3 with mapped extents: when zone T is used up, further table pages lie
  * in data slots, and a page directory says where (table/map.h). A store has one of these numbers
  * from its first mapped extent or shard with a book (proto/book.h) or cut (history_format.h) on.
+ *
+ * Formats 6 to 9 are 2 to 5 with tags in the data (tag.h). Each store has one of them once it is
+ * open for writing. What is said of formats 2 to 5 holds for them too.
  *
  * A block of a shard lives in any slot; the table says in which, with what version and checksum.
  * Data is never overwritten in place: a write goes to a free slot and a journal record moves the
@@ -74,6 +77,8 @@
 #define FMT_VERSION	   2u
 #define FMT_VERSION_LONG   3u /* more slots than FMT_SLOTS_MAX */
 #define FMT_VERSION_MAPPED 2u /* added to either: the store may have mapped extents */
+#define FMT_VERSION_TAGGED 4u /* added to any of these: new data has tags */
+#define FMT_VERSION_LAST   (FMT_VERSION_LONG + FMT_VERSION_MAPPED + FMT_VERSION_TAGGED)
 #define FMT_PAGE	   4096u
 #define FMT_SUPER_MAGIC	   0x31534258u /* "XBS1" */
 #define FMT_SHARD_MAGIC	   0x31484258u /* "XBH1" */
@@ -210,7 +215,9 @@ struct fmt_super {
 	struct fmt_spacemap spacemap; /*  336 in all formats */
 	uint64_t flushed_lsn;	      /*  368 the journal was durable up to here, or further */
 	struct fmt_stamps stamps;     /*  376 in all formats */
-	uint8_t pad5[960 - 432];
+	uint64_t untagged_lsn; /*  432 from format 6 on: shards of a later gen have only tagged data
+				*/
+	uint8_t pad5[960 - 440];
 	struct fmt_progress progress; /*  960 in all formats */
 	struct xbd_revision revision; /* 1024 in all formats; older versions preserve it */
 	struct fmt_doubt doubt;	      /* 2048 in all formats */
@@ -294,7 +301,8 @@ struct fmt_shard {
 	uint8_t pad[12];	      /* 52 zero */
 	struct xbd_state state;	      /*   64 */
 	uint32_t ext[FMT_SHARD_EXTS]; /* 1000 extent number + 1, FMT_EXT_MAPPED, 0 = none */
-	uint8_t pad2[FMT_PAGE - 1000 - 4 * FMT_SHARD_EXTS];
+	uint8_t pad2[FMT_PAGE - 1008 - 4 * FMT_SHARD_EXTS];
+	uint64_t untagged_end; /* 4088 lower versions may lack tags; 0 = any (see untagged_lsn) */
 };
 
 #define FMT_SECTOR	 512u
@@ -394,6 +402,7 @@ XBD_AT(struct fmt_super, ckpt_lsn, 144);
 XBD_AT(struct fmt_super, slots_long, 256);
 XBD_AT(struct fmt_super, dir, 272);
 XBD_AT(struct fmt_super, spacemap, 336);
+XBD_AT(struct fmt_super, untagged_lsn, 432);
 XBD_AT(struct fmt_super, revision, 1024);
 XBD_AT(struct fmt_super, doubt, 2048);
 _Static_assert(sizeof(struct fmt_dir) == FMT_PAGE, "directory page");
@@ -404,6 +413,7 @@ XBD_AT(struct fmt_table, high, 3856);
 _Static_assert(sizeof(struct fmt_shard) == FMT_PAGE, "shard page");
 XBD_AT(struct fmt_shard, state, 64);
 XBD_AT(struct fmt_shard, ext, 1000);
+XBD_AT(struct fmt_shard, untagged_end, 4088);
 _Static_assert(sizeof(struct fmt_journal) == FMT_PAGE, "journal block");
 XBD_AT(struct fmt_journal, body, 64);
 XBD_AT(struct fmt_journal, parity, FMT_JOURNAL_END);

@@ -41,6 +41,7 @@
 #include "engine/store/state/shard.h"
 #include "engine/store/space/slots.h"
 #include "engine/store/store.h"
+#include "engine/store/tag.h"
 #include "engine/store/recovery/summary.h"
 #include "engine/store/table/spacemap.h"
 #include "engine/store/table/table.h"

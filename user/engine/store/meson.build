@@ -12,6 +12,7 @@ store_src = files(
     'recovery/rebuild.c', 'recovery/replay.c', 'recovery/resume.c', 'recovery/scan.c', 'recovery/spacemap_load.c',
     'recovery/salvage.c', 'recovery/shard_load.c', 'recovery/stamps_load.c',
     'recovery/summary.c', 'recovery/summary_load.c', 'recovery/summary_save.c', 'recovery/tail.c',
+    'recovery/upgrade.c',
     'space/aside.c', 'space/claims.c', 'space/discard.c', 'space/names.c', 'space/pairs.c', 'space/slots.c', 'space/thin.c',
     'state/completion.c', 'state/cuts.c', 'state/finding.c', 'state/items.c', 'state/pace.c',
     'state/resources.c', 'state/shard.c',

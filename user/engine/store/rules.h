@@ -93,6 +93,10 @@
 	X(W11_RIVAL, "a slot that verifies for two entries belongs to neither")                    \
 	X(W12_FULL, "data whose correction full storage refuses counts as torn")                   \
 	X(W13_REUSED, "a read counts only if its slot cannot have been reused meanwhile")          \
+	X(TAG_DATA, "data is stored with a tag in each sector")                                    \
+	X(TAG_FORMAT, "... and only in a store whose format says so")                              \
+	X(TAG_OLD, "versions that an older format may have stored count without tags")             \
+	X(TAG_NEEDED, "... and no others")                                                         \
 	X(DIRECT_WRITE, "a table page is withdrawn from direct reads while a write changes it")    \
 	X(DIRECT_CHANGE, "... and before any other change, or a delta")                            \
 	X(DIRECT_EVICT, "... and before it loses its frame")                                       \

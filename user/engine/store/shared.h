@@ -14,7 +14,7 @@
 
 #include "engine/store/table/entry.h"
 
-#define SHARED_LAYOUT	   1u /* raised by any change of these structs or of their meaning */
+#define SHARED_LAYOUT	   2u /* raised by any change of these structs or of their meaning */
 #define SHARED_WAYS	   4u /* frames in a bucket of the index */
 #define SHARED_HOLDER_MASK 0x3fffffffu
 
@@ -29,13 +29,15 @@ struct shared_head {
 	uint32_t frames;
 	struct xbd_uuid store;
 	uint64_t data_at, slots_before, slots;
+	uint64_t seed;	/* of the tags */
 	bool is_long;	/* as fmt_is_long() */
 	bool is_paused; /* the node limits a volume's share of the disk, and must see all reads */
 };
 
 struct shared_frame {
 	uint64_t turn;
-	uint64_t key; /* shared_key() of its page */
+	uint64_t key;		/* shared_key() of its page */
+	uint64_t last_untagged; /* tag_last_untagged() of its shard */
 };
 
 /* One process's view of that memory. */

@@ -76,16 +76,17 @@ static void handle_read(struct disk_op *io)
 	struct view *v = vio->view;
 	uint32_t first = (uint32_t)(vio - v->io), n = (uint32_t)(io->len / FMT_PAGE);
 	struct store *st = io->owner;
+	const uint64_t last_untagged = tag_last_untagged(st->super, &v->lookup.sh->page);
 
 	XBD_ASSERT(st->ios && v->ios);
 	st->ios--;
 	for (uint32_t i = first; i < first + n; i++) {
 		const struct entry *e = &v->entry[i];
+		const struct tag_key k = {st->super->seed, v->op->shard, v->op->block + i, e->ver};
 
 		if (st->read_only)
 			parity_repair_read(st, e->slot & ~SLOT_BAD, e->ver, data_of(v, i));
-		if (!io->res &&
-		    crc32c_block(v->op->shard, v->op->block + i, e->ver, data_of(v, i)) == e->crc) {
+		if (!io->res && tag_remove_and_verify(k, last_untagged, e->crc, data_of(v, i))) {
 			if (v->frees == st->slots.frees || !STORE_RULE(W13_REUSED))
 				give_block(v, i, 0);
 			else

@@ -162,6 +162,23 @@ static void take_slots(struct store *st, struct txn *t)
 	}
 }
 
+static void add_tags(const struct store *st, const struct store_op *op)
+{
+	struct tag_key k = {st->super->seed, op->shard, op->block, op->ver};
+	uint8_t *data = op->buf, *end = data + (size_t)op->count * FMT_PAGE;
+
+	XBD_ASSERT(fmt_is_tagged(st->super) || !STORE_RULE(TAG_FORMAT));
+	if (!store_op_is_run(op)) {
+		for (; data != end; data += FMT_PAGE, k.block++)
+			tag_toggle(k, data);
+		return;
+	}
+	for (const struct store_versions *v = op->run; data != end; data += FMT_PAGE, k.block++) {
+		k.ver = v++->ver;
+		tag_toggle(k, data);
+	}
+}
+
 static void submit_runs(struct store *st, struct txn *t)
 {
 	XBD_ASSERT(t->logged && !t->ios);
@@ -191,8 +208,10 @@ static void log_and_submit(struct store *st, struct txn *t)
 	if (t->history)
 		table_prefetch_history(st, t->sh, t->op->block);
 	cut_log_unseal(st, t);
-	if (op_has_data(t->op))
+	if (op_has_data(t->op)) {
 		take_slots(st, t);
+		add_tags(st, t->op);
+	}
 	if (t->op->kind == STORE_WRITE)
 		for (struct run *run = t->runs; run; run = run->next)
 			log_run(st, t->op, run);

@@ -11,6 +11,7 @@
 #include "engine/direct/direct.h"
 #include "engine/store/table/pages.h"
 #include "rig.h"
+#include "tests/guard_switch.h"
 
 #define SHARD 7u
 #define EPOCH 3u
@@ -66,10 +67,8 @@ static bool begin(uint32_t block, uint16_t count)
 	return begin_as(EPOCH, SLOT, block, count);
 }
 
-static void open_store(const struct rig_opts *opts, uint32_t pages)
+static void reopen_and_share(void)
 {
-	rig_cache.pages = pages;
-	rig_init(&rig, opts);
 	assert_int_equal(rig_close(&rig), 0);
 	rig.st = rig_new_store(rig.fd);
 	store_share_tables(rig.st, map_tables, unmap_tables, NULL);
@@ -81,6 +80,13 @@ static void open_store(const struct rig_opts *opts, uint32_t pages)
 	put(0, XBD_OP_BLOCKS);
 	assert_false(begin(0, 1)); /* the first is a sample */
 	read_by_node(0);
+}
+
+static void open_store(const struct rig_opts *opts, uint32_t pages)
+{
+	rig_cache.pages = pages;
+	rig_init(&rig, opts);
+	reopen_and_share();
 }
 
 static int set_up(void **state)
@@ -140,6 +146,30 @@ static void long_slot_numbers_have_their_places(void **state)
 	put(FMT_ENTRIES_LONG, 1);
 	read_by_node(FMT_ENTRIES_LONG);
 	assert_true(get(FMT_ENTRIES_LONG, 1));
+}
+
+/* A store of an older version, whose first blocks have no tags. */
+static void only_versions_from_before_the_upgrade_may_lack_tags(void **state)
+{
+	struct xbd_send answer;
+
+	contents_set(DATA_OWN_CRC);
+	guard_switch_off("TAG_DATA");
+	guard_switch_off("TAG_FORMAT");
+	rig_init(&rig, &rig_small);
+	assert_int_equal(rig_state(&rig, SHARD, EPOCH), 0);
+	put(XBD_OP_BLOCKS, 2);
+	guard_switch_on("TAG_DATA");
+	guard_switch_on("TAG_FORMAT");
+	reopen_and_share();
+	assert_int_equal(rig_repair(&rig, SHARD, XBD_OP_BLOCKS + 2, 0, XBD_VER(1, 1), 0, NULL), 0);
+	assert_true(get(XBD_OP_BLOCKS - 1, 4));
+
+	assert_true(begin(0, 1));
+	fill(blocks, SHARD, XBD_OP_BLOCKS, 1); /* what the slot held before a dropped write */
+	assert_non_null(direct_end(&store, now, &flight, blocks, 0, &answer));
+	assert_int_not_equal(crc32c_block(SHARD, 0, answer.vers[0], answer.body), answer.crc[0]);
+	contents_set(DATA_UNIQUE);
 }
 
 static void holes_damage_and_scattered_blocks_are_for_the_node(void **state)
@@ -337,6 +367,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_page_is_offered_by_a_read_and_stays_through_writes),
 		cmocka_unit_test_teardown(long_slot_numbers_have_their_places, tear_down),
+		cmocka_unit_test_teardown(only_versions_from_before_the_upgrade_may_lack_tags,
+					  tear_down),
 		TEST(holes_damage_and_scattered_blocks_are_for_the_node),
 		TEST(any_change_of_the_page_voids_a_read_in_flight),
 		cmocka_unit_test_teardown(an_evicted_page_is_withdrawn, tear_down),

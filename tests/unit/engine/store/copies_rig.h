@@ -95,8 +95,12 @@ struct tally {
 /* Was this version among the pages that were damaged? */
 static bool was_hit(const uint8_t *hit, uint32_t block, uint64_t ver)
 {
+	uint8_t stored[FMT_PAGE] __attribute__((aligned(8)));
+
+	fill(stored, 0, block, ver);
+	tag_toggle((struct tag_key){rig_small.format.seed, 0, block, ver}, stored);
 	for (uint32_t at = 0; hit && at < DAMAGE; at += FMT_PAGE)
-		if (filled(hit + at, 0, block, ver))
+		if (!memcmp(hit + at, stored, FMT_PAGE))
 			return true;
 	return false;
 }

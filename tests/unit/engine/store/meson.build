@@ -78,6 +78,9 @@ foreach name, file : {'store space map': 'test_store_spacemap', 'store space map
         'store stale pages': 'test_store_stale', 'store torn writes': 'test_store_torn'}
     test(name, executable(file, file + '.c', 'audit.c', include_directories: inc, dependencies: ablated), suite: slow_unit)
 endforeach
+test('store tags', find_program('../../../control/units/fails_without.sh'), suite: 'unit', timeout: 120,
+    args: ['TAG_DATA TAG_FORMAT TAG_OLD TAG_NEEDED',
+        executable('test_store_tags', 'test_store_tags.c', include_directories: inc, dependencies: ablated)])
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
     test('store rules', points, args: ['--rules', order], suite: ['sim', 'full'], priority: 2, timeout: 1800)

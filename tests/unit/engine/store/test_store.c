@@ -350,7 +350,7 @@ static void ended(struct store_op *op)
 
 static void write_together(uint64_t seed)
 {
-	static uint8_t data[XBD_BLOCK_SIZE] __attribute__((aligned(4096)));
+	static uint8_t data[8][XBD_BLOCK_SIZE] __attribute__((aligned(4096)));
 	struct rig_opts opts = rig_small;
 	struct store_counters before, after;
 	struct store_op op[8];
@@ -366,13 +366,13 @@ static void write_together(uint64_t seed)
 	rig_settle(&rig);
 	store_counters(rig.st, &before);
 	for (uint32_t i = 0; i < 8; i++) {
-		crc[i] = crc32c_block(5, i, 2, data);
+		crc[i] = crc32c_block(5, i, 2, data[i]);
 		op[i] = (struct store_op){.kind = STORE_WRITE,
 					  .shard = 5,
 					  .block = i,
 					  .count = 1,
 					  .ver = 2,
-					  .buf = data,
+					  .buf = data[i],
 					  .crc = &crc[i],
 					  .done = ended};
 		store_submit(rig.st, &op[i]);

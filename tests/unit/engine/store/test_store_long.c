@@ -88,7 +88,7 @@ static void an_unknown_format_is_named(void **state)
 	rig_init(&rig, &rig_small);
 	sb = *rig.st->super;
 	assert_int_equal(rig_close(&rig), 0);
-	sb.version = 6;
+	sb.version = 10;
 	page_seal(&sb, &sb, FMT_SUPER_MAGIC);
 	for (uint32_t i = 0; i < FMT_SUPER_COPIES; i++)
 		fakedisk_poke(rig.fd, super_offset(sb.bytes, i), &sb, sizeof(sb));
@@ -96,7 +96,7 @@ static void an_unknown_format_is_named(void **state)
 	store_open(st, ended, &err);
 	fakedisk_run(rig.fd);
 	assert_int_equal(err, -XBD_EFORMAT);
-	assert_non_null(strstr(store_error_text(st), "format 6; this version of xbd supports"));
+	assert_non_null(strstr(store_error_text(st), "format 10; this version of xbd supports"));
 	store_free(st);
 	fakedisk_free(rig.fd);
 }
@@ -153,11 +153,11 @@ static void only_disks_over_8_tib_get_the_new_format(void **state)
 	struct fmt_super sb = plan(8 * TIB);
 
 	(void)state;
-	assert_int_equal(sb.version, 2);
+	assert_int_equal(sb.version, 6);
 	assert_int_equal(sb.slots_long | sb.slots_before, 0);
 	assert_int_equal(sb.shards_max, 4096);
 	sb = plan(8 * TIB + 128 * gib);
-	assert_int_equal(sb.version, 3);
+	assert_int_equal(sb.version, 7);
 	assert_int_equal(sb.slots, 0);
 	assert_int_equal(plan(30 * TIB).shards_max, 30 * 512);
 	assert_int_equal(plan(128 * TIB).shards_max, XBD_SHARDS_MAX);
@@ -391,7 +391,7 @@ static void a_disk_of_64_tib_is_used_from_end_to_end(void **state)
 	store_free(st);
 
 	st = open_sparse(d);
-	assert_int_equal(st->super->version, FMT_VERSION_LONG);
+	assert_int_equal(st->super->version, FMT_VERSION_LONG + FMT_VERSION_TAGGED);
 	use(d, st, (struct store_op){.kind = STORE_STATE, .shard = 5, .state = &s});
 	write_block(d, st, 0, 10);
 	st->slots.cursor = st->slots.count; /* where a store goes on that wrote 64 TiB */

@@ -18,13 +18,12 @@
 #define ROUNDS	6000u /* writes */
 
 struct writer {
+	alignas(XBD_BLOCK_SIZE) uint8_t data[XBD_BLOCK_SIZE];
 	struct store_op op;
 	uint32_t crc;
 	bool busy;
 	uint64_t began; /* in disk operations */
 };
-
-static uint8_t data[XBD_BLOCK_SIZE] __attribute__((aligned(4096)));
 
 static void ended(struct store_op *op)
 {
@@ -39,7 +38,7 @@ static void submit(struct rig *rig, struct writer *w, uint64_t *rng, uint64_t ve
 	uint32_t block = (uint32_t)(fakedisk_rand(rng) % PAGES) * fmt_entries(rig->st->super) +
 			 (uint32_t)(fakedisk_rand(rng) % 4);
 
-	w->crc = crc32c_block(5, block, ver, data);
+	w->crc = crc32c_block(5, block, ver, w->data);
 	w->began = fakedisk_stats(rig->fd)->ops;
 	w->busy = true;
 	w->op = (struct store_op){.kind = STORE_WRITE,
@@ -47,7 +46,7 @@ static void submit(struct rig *rig, struct writer *w, uint64_t *rng, uint64_t ve
 				  .block = block,
 				  .count = 1,
 				  .ver = ver,
-				  .buf = data,
+				  .buf = w->data,
 				  .crc = &w->crc,
 				  .done = ended,
 				  .owner = w};

@@ -2,7 +2,8 @@
 /*
  * Writes at the end of the journal whose data has not arrived, and reads of reused slots, with data
  * whose CRC cannot show it.
- * Each scenario runs with and without a write cache and a space map, and fails without its rule.
+ * Each scenario runs with and without a write cache and a space map, and with and without tags, as
+ * an older version leaves its journal. Without tags and its rule it fails.
  */
 #include "torn_rig.h"
 
@@ -366,16 +367,18 @@ static void play(void **state)
 {
 	const struct scenario *s = *state;
 
-	for (unsigned i = 0; i < (s->rule ? 8u : 4u); i++) {
-		bool has_spacemap = i & 1, has_cache = i & 2, is_off = i & 4;
+	for (unsigned i = 0; i < (s->rule ? 12u : 8u); i++) {
+		bool has_spacemap = i & 1, has_cache = i & 2, has_tags = i < 4, is_off = i & 8;
 
 		if (!(s->openings & (has_spacemap ? BY_SPACEMAP : BY_TABLES)))
 			continue;
 		guard_switch_off_only(is_off ? s->rule : NULL);
+		if (!has_tags)
+			guard_switch_off("TAG_DATA");
 		make_store(has_spacemap, has_cache);
 		if (s->goes_well() == is_off)
-			fail_msg("space map %d, cache %d, rule off %d", has_spacemap, has_cache,
-				 is_off);
+			fail_msg("space map %d, cache %d, tags %d, rule off %d", has_spacemap,
+				 has_cache, has_tags, is_off);
 		if (!is_off) {
 			rig_idle(&rig);
 			assert_string_equal(audit(rig.st, AUDIT_BAD_TABLE) ?: "", "");

@@ -149,6 +149,7 @@ int layout_plan(uint64_t bytes, const struct store_format_args *args, struct fmt
 	if (!slots)
 		return -XBD_ETOOSMALL;
 	set_slots(sb, min_u64(slots, FMT_SLOTS_MAX_LONG));
+	sb->version += STORE_RULE(TAG_FORMAT) ? FMT_VERSION_TAGGED : 0;
 	sb->slots_before = args->slots_before;
 	sb->bytes = bytes;
 	sb->uuid = args->uuid;
@@ -180,7 +181,7 @@ static bool zone_fits(uint64_t at, uint64_t pages, uint64_t end)
 
 int layout_check(const struct fmt_super *sb, uint64_t disk_bytes)
 {
-	if (sb->version < FMT_VERSION || sb->version > FMT_VERSION_LONG + FMT_VERSION_MAPPED)
+	if (sb->version < FMT_VERSION || sb->version > FMT_VERSION_LAST)
 		return -XBD_EFORMAT;
 	if (sb->bytes > disk_bytes)
 		return -XBD_ETOOSMALL;

@@ -23,12 +23,10 @@ static void free_recovery(struct recover *r)
 	r->before = NULL;
 }
 
-/* Without space for the journal the store can be read all the same. */
-static void end_open(struct store *st, int err)
+static void handle_upgraded(struct store *st, int err)
 {
-	XBD_ASSERT(st->phase == PHASE_OPENING && !st->ios);
-	if (err && !is_no_space(err)) {
-		st_fail_call(st, err, "provisioning write");
+	if (err) {
+		st_fail_call(st, err, "superblock write");
 		return;
 	}
 	table_end_open(st);
@@ -39,6 +37,18 @@ static void end_open(struct store *st, int err)
 		st->checkpoint.wanted |= spacemap_plan(st) && !st_has_spacemap(st);
 	}
 	st_end_call(st, PHASE_OPEN, 0);
+}
+
+/* Without space for the journal the store can be read all the same. */
+static void end_open(struct store *st, int err)
+{
+	XBD_ASSERT(st->phase == PHASE_OPENING && !st->ios);
+	if (err && !is_no_space(err))
+		st_fail_call(st, err, "provisioning write");
+	else if (st->read_only)
+		handle_upgraded(st, 0);
+	else
+		upgrade_format(st, handle_upgraded);
 }
 
 static void provision_tables(struct store *st, int err)
@@ -334,7 +344,7 @@ static void refuse_super(struct store *st, int err)
 		st_set_error_text(
 			st,
 			"is a store of format %u; this version of xbd supports formats %u to %u",
-			sb->version, FMT_VERSION, FMT_VERSION_LONG + FMT_VERSION_MAPPED);
+			sb->version, FMT_VERSION, FMT_VERSION_LAST);
 	else if (err == -XBD_ETOOSMALL)
 		st_set_error_text(st,
 				  "the store was formatted with %llu bytes, but only %llu exist: "

@@ -55,14 +55,16 @@ struct data_try {
 	const uint8_t *data;
 	const struct fmt_guard *guard;
 	uint32_t i;
+	uint64_t seed;
 };
 
+/* An older format may have logged the record. The sum tells whether the data must have tags. */
 static bool is_crc_right(const struct data_try *t)
 {
 	const struct fmt_record *rec = t->rec;
 
-	return crc32c_block(rec->shard, rec->block + t->i, rec->ver, t->data) ==
-	       (t->i < 2 ? rec->crc[t->i] : rec->more[t->i - 2]);
+	return tag_verify((struct tag_key){t->seed, rec->shard, rec->block + t->i, rec->ver},
+			  UINT64_MAX, t->i < 2 ? rec->crc[t->i] : rec->more[t->i - 2], t->data);
 }
 
 /* All blocks that end in their own CRC32C have the same one, whatever the seed. */
@@ -126,7 +128,7 @@ bool parity_repair_data(struct store *st, const struct fmt_journal *b, const str
 	static const uint8_t none[FMT_GUARD_MAX];
 	uint8_t diff[FMT_GUARD_MAX] __attribute__((aligned(8))) = {0};
 	uint32_t n = st->recover->replay.guard + i;
-	struct data_try t = {rec, data, find_guard(b, n), i};
+	struct data_try t = {rec, data, find_guard(b, n), i, st->super->seed};
 	struct store_finding f = {FINDING_TAIL_REPAIRED, rec->shard, rec->block + i, rec->ver};
 	struct repair *r;
 	int piece;

@@ -363,14 +363,15 @@ static void verify_next(struct store *st);
 static bool verifies(const struct store *st, const struct double_claim *d)
 {
 	const struct extent *x = &st->tables->extents[d->ext];
-	uint32_t block = x->index * fmt_ext_blocks(st->super) + d->in;
+	const struct fmt_shard *page = &shard_at(st, x->shard - 1)->page;
+	const struct tag_key k = {st->super->seed, page->shard,
+				  x->index * fmt_ext_blocks(st->super) + d->in, d->e.ver};
 
 	return !st->recover->read.unread[0] &&
-	       crc32c_block(shard_at(st, x->shard - 1)->page.shard, block, d->e.ver, st->verify) ==
-		       d->e.crc;
+	       tag_verify(k, tag_last_untagged(st->super, page), d->e.crc, st->verify);
 }
 
-/* Several entries verify if their blocks are equal, but also if each ends in its own CRC32C. */
+/* Without tags, several entries verify if their blocks are equal or end in their own CRC32C. */
 static bool has_rival(const struct store *st, const struct double_claim *d)
 {
 	const struct recover *r = st->recover;

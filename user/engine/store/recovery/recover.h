@@ -18,6 +18,7 @@
  *   rebuild.c         checks the tables; space that no entry names is free
  *   doubt.c           demotes the shards that may lack changes
  *   parity_repair.c   blocks at the end of the journal that parity can correct
+ *   upgrade.c         gives a store of an older version the current format
  */
 #ifndef XBD_STORE_RECOVER_H
 #define XBD_STORE_RECOVER_H
@@ -225,6 +226,11 @@ void salvage_extents(struct store *st);
 void salvage_record(struct store *st, const struct fmt_record *rec);
 /* Raises the promise to the shard's newest version, so that new writes supersede all others. */
 void salvage_promise(struct store *st, struct shard *sh);
+/* No block of the shard, live or kept, has a higher version. */
+uint64_t shard_find_highest(const struct store *st, const struct shard *sh);
+
+/* --- upgrade.c --- */
+void upgrade_format(struct store *st, void (*next)(struct store *st, int err));
 
 /* --- load.c --- */
 void load_tables(struct store *st, void (*next)(struct store *st));

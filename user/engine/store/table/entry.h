@@ -61,14 +61,18 @@ static inline uint8_t entry_pack(const struct entry *e, struct fmt_entry *f)
 
 static inline bool fmt_is_long(const struct fmt_super *sb)
 {
-	return sb->version == FMT_VERSION_LONG ||
-	       sb->version == FMT_VERSION_LONG + FMT_VERSION_MAPPED;
+	return sb->version % 2 == FMT_VERSION_LONG % 2;
 }
 
 /* May the store have mapped extents? */
 static inline bool fmt_is_mapped(const struct fmt_super *sb)
 {
-	return sb->version > FMT_VERSION_LONG;
+	return (sb->version - FMT_VERSION) & FMT_VERSION_MAPPED;
+}
+
+static inline bool fmt_is_tagged(const struct fmt_super *sb)
+{
+	return sb->version >= FMT_VERSION + FMT_VERSION_TAGGED;
 }
 
 /* Entries of a table page. */

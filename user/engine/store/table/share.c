@@ -38,6 +38,7 @@ struct shared_head *store_describe_shared(struct store *st)
 	h->data_at = st->super->data_at;
 	h->slots_before = st->slots.before;
 	h->slots = st->slots.count;
+	h->seed = st->super->seed;
 	h->is_long = fmt_is_long(st->super);
 	return h;
 }
@@ -79,6 +80,9 @@ void share_offer(const struct store *st, struct frame *f, uint32_t shard, uint32
 
 	XBD_ASSERT(!f->offered && st->phase != PHASE_OPENING);
 	__atomic_store_n(&st->tables->shared.frame[frame].key, key, __ATOMIC_RELAXED);
+	__atomic_store_n(&st->tables->shared.frame[frame].last_untagged,
+			 tag_last_untagged(st->super, &shard_find(st, shard)->page),
+			 __ATOMIC_RELAXED);
 	add_to_index(st, frame, key);
 	share_renew(st, f);
 }

@@ -268,6 +268,7 @@ system_tests = [
     ['default', 300, ['alone'], 'no_volume_holds_up_another'],
     ['default', 300, [], 'a_worker_shares_the_network'],
     ['default', 300, ['releases'], 'a_released_cluster_is_upgraded_under_load'],
+    ['default', 600, ['releases'], 'released_stores_are_upgraded_and_killed'],
     ['default', 300, ['releases'], 'what_was_released_keeps_working'],
     ['full', 300, ['releases'], 'released_stores_share_a_machine'],
     ['full', 300, ['releases'], 'years_of_operation_do_no_harm'],

@@ -31,6 +31,7 @@ static const char *const feature_names[] = {
 	"encryption",
 	"chain",
 	"family",
+	"disks",
 	"mirror",
 	"service",
 	"backups",

@@ -11,7 +11,7 @@ control_sim_src = files('client.c', 'command.c', 'faults.c', 'holds.c', 'main.c'
     'script/backups.c', 'script/service.c', 'backups.c', 'seam/nas.c',
     'service/guests.c', 'service/link.c', 'service/operator.c', 'service/systemd.c',
     'space.c', 'seam/ballast.c', 'seam/passing.c', 'seam/shmem.c',
-    'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
+    'servers.c', 'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
     'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/process.c', 'seam/system.c', 'seam/without.c')
 replaced = custom_target('replaced', input: control_sim_src, output: 'replaced.txt', capture: true,
     command: ['sed', '-nE', '-f', files('replaced.sed'), '@INPUT@'])
@@ -72,7 +72,7 @@ foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 
         'mirror_roles', 'mirror_requests',
         'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
         'backups', 'backups_restore', 'backups_space',
-        'moves_meet', 'replicas', 'schedules', 'snapshot_commands', 'verify',
+        'machines', 'moves_meet', 'replicas', 'schedules', 'snapshot_commands', 'verify',
         'volume_checks', 'volume_options',
         'clients', 'service', 'service_names', 'service_remote', 'service_writers']
     test('control plane scenarios, ' + name, by_length,

@@ -43,10 +43,11 @@ static struct model_volume *find_volume(const struct xbd_uuid *uuid)
 	return NULL;
 }
 
-void on_volume_record(const char *name, const struct xbd_uuid *uuid)
+void on_volume_record(const char *name, const struct xbd_uuid *uuid, const char *text)
 {
 	struct command *c = self->command;
 
+	servers_check_record(text);
 	if (!c) /* a statement of a scenario */
 		return;
 	if (++c->record_changes > RECORD_CHANGES_MAX * (c->is_daemon ? 3 : 1))

@@ -176,7 +176,7 @@ static void check_healing(void)
 	const char *volume;
 
 	sim.disturbed_until = world.now + 24 * NS_HOUR;
-	usable = sim.nodes - 1 - add_obstacle(dead);
+	usable = servers_count_without(dead) - add_obstacle(dead);
 	trace("FAULT: %s is down until its replicas are replaced", world.machine[dead].name);
 	count_coverage(FAULT_lasting);
 	process_kill(world.machine[dead].daemon, SIGKILL);
@@ -194,6 +194,8 @@ static int direct(void *arg)
 		sites_run();
 		return 0;
 	}
+	if (has(WITH_DISKS) && !has(WITH_FAMILY))
+		servers_share();
 	start_cluster();
 	if (has(WITH_SERVICE)) {
 		service_run_seed();
@@ -231,12 +233,13 @@ void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without)
 	heap_reset();
 	world.prng = prng_make(seed, 0);
 	for (unsigned f = 0; f < FEATURE_COUNT; f++)
-		if (f != WITH_SERVICE && f != WITH_BACKUPS)
+		if (f != WITH_SERVICE && f != WITH_BACKUPS && f != WITH_DISKS)
 			sim.features |= (uint64_t)chance(f == DO_snapshot    ? 90
 							 : f <= WITH_MANAGER ? 60
 							 : f < FAULT_kill    ? 15
 									     : 30)
 					<< f;
+	sim.features |= (uint64_t)(seed % 4 == 0) << WITH_DISKS;
 	if (with >> WITH_SERVICE & 1) /* its model knows neither */
 		without |= 1ull << FAULT_restore | 1ull << FAULT_full;
 	if (with >> WITH_BACKUPS & 1) /* it moves the clocks itself */

@@ -52,6 +52,7 @@ enum feature {
 	WITH_ENCRYPTION,
 	WITH_CHAIN,
 	WITH_FAMILY,
+	WITH_DISKS,  /* several on a machine */
 	WITH_MIRROR, /* only on request, as are the next two */
 	WITH_SERVICE,
 	WITH_BACKUPS,
@@ -271,6 +272,13 @@ unsigned stores_count_shards(unsigned node);
 uint32_t stores_find_shard(unsigned node);
 /* NULL = all stores are empty. */
 const char *stores_find_leftover(void);
+
+/* servers.c */
+/* Puts some nodes on the servers of others. */
+void servers_share(void);
+void servers_check_record(const char *record);
+/* Those that have a node besides this one. */
+unsigned servers_count_without(unsigned node);
 
 /* scenario.c */
 /* Resets the world, and chooses its machines and settings. */

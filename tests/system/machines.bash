@@ -54,10 +54,10 @@ machine_add() {
 	net_add_host "$1"
 }
 
-# A disk of 105 GiB that takes no space, as /dev/nvme0n1p4.
+# A disk of 200 GiB that takes no space, as /dev/nvme0n1p4.
 machine_add_disk() {
 	local dir=$machines/$1 device
-	truncate -s 105G "$dir/disk"
+	truncate -s 200G "$dir/disk"
 	device=$(losetup --find --show "$dir/disk") || skip "no loop devices"
 	echo "$device" >"$dir/loop"
 	# a node of its own: whom it belongs to is no matter of this machine

@@ -29,7 +29,7 @@ server_prepare() {
 	net_add_switch
 	vm_prepare "$1" sch_ingress cls_bpf ublk_drv nbd loop dm-mod raid1 nvmet-tcp nvme-tcp overlay
 	echo 'KERNEL=="vdb", SYMLINK+="nvme0n1p4"' >"$root/etc/udev/rules.d/disk.rules"
-	truncate -s 105G "$machines"/vd{b,c}
+	truncate -s 200G "$machines"/vd{b,c}
 	net_add_host 2
 	net_add_host 3
 }
@@ -105,7 +105,7 @@ server_install() {
 	(umask 077 && server 'cat /etc/xbd/key' >"$tmp/key")
 	echo "key_file = \"$tmp/key\"; meta = \"$tmp/meta\";" | cat "$tree/user/platform/systemd/xbd.conf" - >"$tmp/xbd.conf"
 	for n in 2 3; do
-		truncate -s 105G "$machines/store$n"
+		truncate -s 200G "$machines/store$n"
 		(outside $n xbd store format "$machines/store$n" >/dev/null)
 	done
 	nodes_start

@@ -95,7 +95,7 @@ static void decode_volume(struct entry *e)
 	if (xbd_uuid_parse(json_string_value(json_object_get(o, "uuid")) ?: "", &v->uuid))
 		violation("bad-record", "%s has no UUID", e->key);
 	json_decref(o);
-	on_volume_record(v->name, &v->uuid);
+	on_volume_record(v->name, &v->uuid, v->text);
 }
 
 static uint64_t commit(const char *key, const char *text)

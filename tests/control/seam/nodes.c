@@ -199,7 +199,9 @@ REPLACE(int, meta_list_members, struct meta *meta, unsigned timeout_ms, struct e
 }
 
 STUB(uint64_t, machine_number,
-     world.machine[self->machine].is_on_shared_disk ? MACHINES : self->machine + 1,
+     world.machine[self->machine].is_on_shared_disk
+	     ? MACHINES
+	     : world.machine[self->machine].server ?: self->machine + 1,
      const char *file)
 STUB(struct disk *, io_disk_get, &d->disk, struct io_disk *d)
 STUB(struct disk_watch *, io_disk_watch, &d->watch, struct io_disk *d)

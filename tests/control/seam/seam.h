@@ -66,6 +66,8 @@ struct machine {
 	uint32_t shards_max; /* of its next store; 0 = the default */
 	bool is_closing;
 	bool is_witness;
+	unsigned
+		server; /* its node reports the machine of the node with this number; 0 = its own */
 	bool is_on_shared_disk; /* of one machine, with the others that have this flag */
 	bool runs_etcd;
 };
@@ -144,7 +146,7 @@ void on_fuse(void);
 void on_worker_exit(struct process *p);
 /* A named point at which a script can stop the caller. */
 void on_step(const char *verb, const char *object);
-void on_volume_record(const char *name, const struct xbd_uuid *uuid);
+void on_volume_record(const char *name, const struct xbd_uuid *uuid, const char *text);
 void on_book_write(const struct xbd_uuid *volume, const struct store_op *op);
 void on_data_write(const struct store_op *op);
 

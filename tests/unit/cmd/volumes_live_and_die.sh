@@ -139,13 +139,13 @@ run volume list --brief
 ok 'deleted' volume delete v6
 
 # A store that is full takes back what the others made.
-refused 'has no room for more shards' volume create v2 --size 200M --shard-size 128M
+refused 'has no room for more shards' volume create v2 --size 200M --shard-size 128M --thin
 refused 'no volume "v2"' volume info v2
 [ "$(shards_of)" = 3 ] || fail "shards of a volume that was not made are counted"
 
 # Without a majority nothing is created, and the node that is down is named.
 stop 2
-refused 'node n2' volume create v2 --size 100M --replicas 2 --nodes n1,n2
+refused 'node n2' volume create v2 --size 100M --replicas 2 --nodes n1,n2 --thin
 ok '120 MiB' volume info v1
 refused 'node n2' node info n2
 run status

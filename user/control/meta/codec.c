@@ -240,8 +240,6 @@ static json_t *add_mode(json_t *o, const struct meta_volume *v)
 		json_object_set_new(o, "min_copies", json_integer(v->min_copies));
 	if (v->thin)
 		json_object_set_new(o, "thin", json_true());
-	if (v->lacked_space)
-		json_object_set_new(o, "lacked_space", json_true());
 	if (v->class[0])
 		json_object_set_new(o, "class", json_string(v->class));
 	if (v->has_book)
@@ -349,7 +347,7 @@ struct volume_fields {
 	json_t *witness, *shards, *standbys, *limits, *schedules, *origin;
 	const char *mode; /* NULL = majority */
 	json_int_t min_copies;
-	int thin, lacked_space, book, encrypted;
+	int thin, book, encrypted;
 };
 
 static const char *standbys_decode(const json_t *list, struct meta_standbys *s)
@@ -402,7 +400,6 @@ static const char *mode_check(const struct volume_fields *f, struct meta_volume 
 	v->mode = f->mode ? XBD_MODE_IN_SYNC : XBD_MODE_MAJORITY;
 	v->min_copies = (uint8_t)f->min_copies;
 	v->thin = f->thin;
-	v->lacked_space = f->lacked_space;
 	v->encrypted = f->encrypted;
 	v->has_book = f->book || f->encrypted || f->origin;
 	if (f->schedules && !meta_schedules_decode(f->schedules, &v->schedules))
@@ -448,14 +445,13 @@ static const char *volume_parse(json_t *o, void *out, json_error_t *e)
 
 	if (json_unpack(o,
 			"{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s?s, s?I, s?b, s?o, "
-			"s?o, s?b, s?b, s?o, s?o, s?b}",
+			"s?o, s?b, s?b, s?o, s?o}",
 			"name", &f.name, "uuid", &f.uuid, "gen", &f.gen, "size", &f.size,
 			"shard_blocks", &f.shard_blocks, "replicas", &f.replicas, "table_no",
 			&f.table_no, "created", &f.created, "witness", &f.witness, "shards",
 			&f.shards, "mode", &f.mode, "min_copies", &f.min_copies, "thin", &f.thin,
 			"standbys", &f.standbys, "limits", &f.limits, "book", &f.book, "encrypted",
-			&f.encrypted, "schedules", &f.schedules, "origin", &f.origin,
-			"lacked_space", &f.lacked_space))
+			&f.encrypted, "schedules", &f.schedules, "origin", &f.origin))
 		return "keys are missing or of the wrong type";
 	bad = take_class(v->class, o) ? volume_check(&f, v) : "class is not valid";
 	if (bad)

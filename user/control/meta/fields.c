@@ -58,7 +58,7 @@ const struct meta_schema meta_volume_schema = {
 	.identity = "uuid",
 	.fields = FIELDS("name", "uuid", "gen", "size", "shard_blocks", "replicas", "table_no",
 			 "created", "mode", "min_copies", "thin", "book", "encrypted", "standbys",
-			 "lacked_space", "class"),
+			 "class", "lacked_space" /* of 0.1.6: a put drops it */),
 	.nested = {&shards, &witness, &limits, &schedules, &origin},
 };
 const struct meta_schema meta_node_schema = {

@@ -115,7 +115,6 @@ struct meta_volume {
 	uint8_t mode;	    /* XBD_MODE_* */
 	uint8_t min_copies; /* in-sync mode: as in struct xbd_record; 0 = not said */
 	bool thin;	    /* may be larger than the stores that it lies on */
-	bool lacked_space;  /* thin unasked: a store could not reserve its size */
 	bool has_book;	    /* proto/book.h */
 	bool encrypted;	    /* implies has_book */
 	uint32_t table_no;

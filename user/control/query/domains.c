@@ -3,6 +3,7 @@
 
 #include "base/guard.h"
 #include "base/uuid.h"
+#include "engine/placement/majority.h"
 
 /* The address without its port, "10.0.0.1" or "[fd00::1]". */
 static size_t address_len(const struct meta_node *n)
@@ -28,6 +29,21 @@ bool node_shares_disk(const struct meta_node *a, const struct meta_node *b)
 	uint64_t tag = uuid_get_tag(&a->store);
 
 	return tag && tag == uuid_get_tag(&b->store) && node_shares_machine(a, b);
+}
+
+/* A drained node counts until it is removed, but not a placeholder for a lost disk. */
+static bool has_one_machine(const struct nodes *nodes)
+{
+	const struct meta_node *first = NULL;
+
+	for (const struct meta_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
+		if (n->witness || (n->drained && !n->blocks))
+			continue;
+		first = first ?: n;
+		if (!node_shares_machine(first, n))
+			return false;
+	}
+	return true;
 }
 
 /* Nodes that share a machine have the number of the first one; so have those that share one with
@@ -96,10 +112,13 @@ static const struct meta_node *find_staying(const struct nodes *nodes, const str
 void domains_fill(const struct nodes *nodes, const struct meta_volume *volumes, size_t nvolumes,
 		  struct place_store *stores)
 {
+	bool is_only_machine = has_one_machine(nodes);
+
 	for (size_t i = 0; i < nodes->n; i++) {
 		const struct meta_node *n = &nodes->node[i];
 
 		stores[i] = (struct place_store){.closed = n->drained,
+						 .is_only_machine = is_only_machine,
 						 .class = domains_number_class(nodes, n->class)};
 		if (!n->witness)
 			stores[i].weight = n->blocks ?: 1;
@@ -157,4 +176,94 @@ bool domains_find_pair(const struct nodes *nodes, const struct meta_volume *v,
 	return find_pair(nodes, v, node_shares_machine, a, b) &&
 	       (find_pair(nodes, v, node_shares_disk, a, b) ||
 		find_pair(nodes, v, node_shares_machine, a, b));
+}
+
+int domains_count_fitting(const struct nodes *nodes, const bool *allowed, uint32_t wanted)
+{
+	struct place_store *stores = calloc(nodes->n + 1, sizeof(*stores));
+	uint32_t n;
+
+	if (!stores)
+		return -ENOMEM;
+	domains_fill(nodes, NULL, 0, stores);
+	n = place_count_fitting(stores, (uint32_t)nodes->n, allowed, wanted);
+	free(stores);
+	return (int)n;
+}
+
+/* Only the nodes of one shard are compared, so that a large cluster costs little more. */
+struct voters {
+	struct meta_node node[XBD_SLOTS + 2]; /* first the one that joins */
+	uint32_t n, from;
+};
+
+static void add_voter(struct voters *all, const struct nodes *nodes, const char *name,
+		      const char *from)
+{
+	const struct meta_node *n = nodes_find(nodes, name);
+
+	XBD_ASSERT(all->n < XBD_SLOTS + 2);
+	if (from && !strcmp(name, from))
+		all->from = all->n;
+	if (n)
+		all->node[all->n] = *n;
+	else /* it has a vote, on a machine of its own */
+		snprintf(all->node[all->n].addr, sizeof(all->node->addr), "%u", all->n);
+	all->n++;
+}
+
+static bool gains_majority(const struct nodes *nodes, struct voters *all)
+{
+	struct place_store stores[XBD_SLOTS + 2] = {{.is_only_machine = has_one_machine(nodes)}};
+	uint32_t others[XBD_SLOTS + 2], n = 0;
+
+	/* A replacement may keep the old node's label, which must not join their machines. */
+	number_hosts(&(struct nodes){.node = all->node + 1, .n = all->n - 1}, stores + 1);
+	stores->host = all->n;
+	for (uint32_t i = 1; i < all->n; i++) {
+		if (i == all->from)
+			continue;
+		others[n++] = i;
+		if (node_shares_machine(all->node, &all->node[i]))
+			stores->host = stores[i].host;
+	}
+	return place_gains_majority(stores, all->from, 0, others, n);
+}
+
+int domains_check_vote(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+		       uint32_t shard, const char *from, const struct meta_node *to)
+{
+	const struct meta_shard *s = &v->shards[shard];
+	struct voters all = {.node = {*to}, .n = 1, .from = PLACE_NONE};
+
+	META_MEMBERS (s, k)
+		if (!(s->leaving >> k & 1))
+			add_voter(&all, nodes, s->member[k].node, from);
+	if (*v->witness.node && all.n == 3 && from) /* a third replica replaces it */
+		add_voter(&all, nodes, v->witness.node, from);
+	if (!gains_majority(nodes, &all))
+		return 0;
+	return cluster_fail(
+		cl, -EINVAL,
+		"the machine of node %s would hold a majority of shard %u of volume %s, "
+		"which would not survive its loss: choose a node on another machine",
+		to->name, s->id, v->name);
+}
+
+/* Any replica may stay when a move is cancelled, or when others are dropped. */
+int domains_check_witness(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_volume *v, const struct meta_node *witness)
+{
+	for (const struct meta_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
+		struct voters all = {.node = {*witness, *n}, .n = 3, .from = PLACE_NONE};
+
+		if (!n->witness && gains_majority(nodes, &all) && node_count_shards(n->name, v, 1))
+			return cluster_fail(
+				cl, -EINVAL,
+				"witness %s is on the machine of node %s, which would hold a "
+				"majority of volume %s: choose a witness on a third machine, or "
+				"move that replica first",
+				witness->name, n->name, v->name);
+	}
+	return 0;
 }

@@ -31,6 +31,18 @@ uint64_t *domains_count_promised(const struct nodes *nodes, const struct meta_vo
 bool domains_find_pair(const struct nodes *nodes, const struct meta_volume *v,
 		       const struct meta_node **a, const struct meta_node **b);
 
+/* How many of `wanted` replicas fit on the allowed nodes (placement/majority.h); or -ENOMEM. */
+int domains_count_fitting(const struct nodes *nodes, const bool *allowed, uint32_t wanted);
+/*
+ * Fails with -EINVAL if the machine of node `to` gains a majority of a shard's votes, when that
+ * node takes the place of the member or witness `from`, or of none if that is NULL.
+ */
+int domains_check_vote(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+		       uint32_t shard, const char *from, const struct meta_node *to);
+/* The same if `witness` becomes that of two of the volume's replicas. */
+int domains_check_witness(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_volume *v, const struct meta_node *witness);
+
 /* As in struct place_store. A class that no node has gets a number too. */
 uint32_t domains_number_class(const struct nodes *nodes, const char *class);
 

@@ -136,7 +136,7 @@ static struct finding *advise_move(struct findings *l, const struct layout *y,
 	struct finding *f = FINDINGS_ADD(l, VOLUME_NOT_SPREAD, .reason = DOMAIN_TEXT(y));
 	const struct loss_site *to = find_target(y);
 
-	/* The planner minds only the closest two replicas, and no witness. */
+	/* Among racks and zones, the planner minds only the closest two replicas. */
 	for (size_t i = 0; f && to && !v->can_rebalance && i < y->group->n; i++)
 		if (!y->group->at[i]->is_witness && is_together(y, y->group->at[i], y->fatal))
 			snprintf(f->remedy, sizeof(f->remedy), "run \"xbd volume move %s %s %s\"",

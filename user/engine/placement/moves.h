@@ -5,12 +5,13 @@
  * are linear in the number of stores and shards.
  *
  * No step but DROP takes a replica away before another has its place, and none is planned onto a
- * store that its data would fill.
+ * store that its data would fill, or that gives a machine a majority (majority.h).
  *
  * Planning again and again ends, whichever steps of each plan are taken. An optional step lowers
  * one of these sums, and raises none that is listed before it:
  *  1. CLASS: over shards, the replicas on stores of another class;
- *  2. APART: over shards, the distance between replicas that is possible but missing;
+ *  2. APART: over shards, the votes by which a machine has a majority; then the distance between
+ *     replicas that is possible but missing;
  *  3. FULL: over stores, the data above full_percent;
  *  4. LEVEL: over stores, the square of the difference between `used` and the store's share.
  */
@@ -19,7 +20,6 @@
 
 #include "engine/placement/spread.h"
 
-#define PLACE_NONE UINT32_MAX
 /* Percent of a store in use. Clients may fill the target of a move, too: then it is cancelled. */
 #define PLACE_LIMIT_UNASKED 90u
 #define PLACE_LIMIT_ASKED   95u
@@ -40,8 +40,9 @@ struct place_shard {
 	uint8_t adding;	 /* an ADD has begun */
 	uint8_t leaving; /* a move to `target` has begun */
 	uint32_t target, target_has;
-	bool served;	    /* an export has it open, and repairs it */
-	bool frozen;	    /* no step is possible now */
+	bool served; /* an export has it open, and repairs it */
+	bool frozen; /* no step is possible now */
+	bool has_witness;
 	bool witness_lacks; /* its witness, the store below, responds but does not hold it */
 	bool witness_joins, witness_leaves; /* the volume's owner has yet to be asked for that */
 	bool witness_returns; /* the stores still name it, so it joins without all members */
@@ -77,10 +78,11 @@ struct place_move {
 };
 
 /* What is wanted besides the right number of complete replicas on stores that stay. */
-#define PLACE_APART   1u /* replicas in their class, and in different failure domains */
-#define PLACE_RELIEVE 2u /* no store above full_percent */
-#define PLACE_LEVEL   4u /* each store has its share of the shards' sizes */
-#define PLACE_UNASKED 8u /* nobody has typed this: keep more space free, wait for absent stores */
+#define PLACE_APART   1u  /* replicas in their class, and in different failure domains */
+#define PLACE_RELIEVE 2u  /* no store above full_percent */
+#define PLACE_LEVEL   4u  /* each store has its share of the shards' sizes */
+#define PLACE_UNASKED 8u  /* nobody has typed this: keep more space free, wait for absent stores */
+#define PLACE_RESERVE 16u /* no replica is added to a store that cannot reserve its size */
 
 struct place_task {
 	struct place_store *stores; /* `used` counts a move that was begun as done */

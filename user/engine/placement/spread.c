@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "engine/placement/majority.h"
 
 /*
  * Of so many stores, drawn by weight, the emptiest one is taken. One draw would leave them 10 %
@@ -61,7 +62,8 @@ static uint32_t rate_store(const struct place_store *stores, uint32_t at,
 	const struct place_store *s = &stores[at];
 	uint32_t least = PLACE_OTHER_ZONE, sum = 0;
 
-	if (!takes_shards(s) || (d->allowed && !d->allowed[at]))
+	if (!takes_shards(s) || (d->allowed && !d->allowed[at]) ||
+	    (d->copies && place_has_majority(stores, at, taken, ntaken, d->copies)))
 		return 0;
 	for (uint32_t i = 0; i < ntaken; i++) {
 		uint32_t apart = place_apart(s, &stores[taken[i]]);
@@ -138,11 +140,13 @@ static void order_if_no_choice(const struct place_store *stores, uint32_t count,
 int place_shard_copies(struct place_store *stores, uint32_t count, const struct place_demand *d,
 		       uint32_t copies, uint32_t *chosen)
 {
+	struct place_demand whole = *d;
 	uint32_t taken[XBD_REPLICAS_MAX];
 
 	XBD_ASSERT(copies > 0 && copies <= XBD_REPLICAS_MAX);
+	whole.copies = copies;
 	for (uint32_t k = 0; k < copies; k++) {
-		taken[k] = place_copy(stores, count, d, taken, k);
+		taken[k] = place_copy(stores, count, &whole, taken, k);
 		if (taken[k] == UINT32_MAX)
 			return -ENOSPC;
 	}

@@ -16,7 +16,8 @@
 
 #include "proto/wire.h"
 
-#define PLACE_VOLUME_STORES_MAX 48u /* an exporting host can use 64: the rest is for moves */
+#define PLACE_NONE		UINT32_MAX /* no store, or no copy */
+#define PLACE_VOLUME_STORES_MAX 48u	   /* an exporting host can use 64: the rest is for moves */
 
 enum place_state {
 	PLACE_UP,
@@ -29,6 +30,7 @@ struct place_store {
 	uint64_t used;		   /* blocks of all shards that were placed on it */
 	uint32_t host, rack, zone; /* numbers; equal ones are the same machine, rack, zone */
 	bool closed;		   /* it takes no new shard, because it is drained */
+	bool is_only_machine;	   /* the cluster has no disk on another one */
 	enum place_state state;
 	uint64_t filled;  /* blocks that hold data, or are reserved for it */
 	uint64_t reserve; /* blocks that no move may fill */
@@ -52,6 +54,7 @@ struct place_demand {
 	uint32_t index;	     /* of the shard */
 	uint64_t blocks;     /* of the shard; 0 = a store for many shards is looked for */
 	const bool *allowed; /* by store; NULL = all of them */
+	uint32_t copies;     /* of which no machine may get a majority; 0 = no limit */
 };
 
 /*
@@ -63,7 +66,7 @@ uint32_t place_copy(const struct place_store *stores, uint32_t count, const stru
 
 /*
  * Choose `copies` stores for a shard and add its blocks to what they hold. 0 or -ENOSPC: fewer
- * stores take shards; nothing was changed then.
+ * fit (majority.h); nothing was changed then.
  */
 int place_shard_copies(struct place_store *stores, uint32_t count, const struct place_demand *d,
 		       uint32_t copies, uint32_t *chosen);

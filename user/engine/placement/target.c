@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/placement/target.h"
 
+#include "engine/placement/majority.h"
+
 /* A volume may lie on so many stores; the exporting host can use 64. */
 #define WIDTH_MAX  (PLACE_VOLUME_STORES_MAX + 8u)
 #define CANDIDATES 32u
@@ -18,6 +20,15 @@ uint32_t place_list_others(const struct place_shard *s, uint32_t copy, uint32_t 
 	for (uint32_t k = 0; k < s->copies; k++)
 		if (k != copy)
 			others[n++] = s->store[k];
+	return n;
+}
+
+uint32_t place_list_voters(const struct place_shard *s, uint32_t copy, uint32_t *others)
+{
+	uint32_t n = place_list_others(s, copy, others);
+
+	if (n == 1 && s->has_witness)
+		others[n++] = s->witness;
 	return n;
 }
 
@@ -61,6 +72,15 @@ static uint64_t count_taken(const struct place_targets *t, const struct place_sh
 	return to->filled + s->data + (counts_promises ? to->reserve + s->reserved : 0);
 }
 
+static bool gives_majority(const struct place_targets *t, const struct place_shard *s,
+			   uint32_t copy, uint32_t at)
+{
+	uint32_t others[XBD_REPLICAS_MAX], n = place_list_voters(s, copy, others);
+	uint32_t from = copy == PLACE_NONE || t->must_part ? PLACE_NONE : s->store[copy];
+
+	return place_gains_majority(t->task->stores, from, at, others, n);
+}
+
 static bool is_eligible(const struct place_targets *t, const struct place_shard *s, uint32_t copy,
 			uint32_t at, enum place_apart apart)
 {
@@ -78,7 +98,7 @@ static bool is_eligible(const struct place_targets *t, const struct place_shard 
 		    (k != copy && (place_apart(to, &stores[s->store[k]]) < apart ||
 				   place_shares_disk(to, &stores[s->store[k]]))))
 			return false;
-	return true;
+	return !gives_majority(t, s, copy, at);
 }
 
 uint32_t place_find_target(struct place_targets *t, const struct place_shard *s, uint32_t copy,

@@ -13,6 +13,7 @@ struct place_targets {
 	const uint64_t *given;	/* by store: blocks of `used` that the plan takes away */
 	bool must_gain;		/* the target must end closer to its share, not just as close */
 	bool must_reserve;	/* ... and have room for the shard's `reserved` */
+	bool must_part;		/* ... and its machine no majority, even if the source's has one */
 	uint32_t *holds;	/* by store: volume_no + 1 of a volume that lies on it */
 	uint32_t volume, width; /* the volume that `holds` is complete for, + 1; its stores */
 };
@@ -21,6 +22,8 @@ uint64_t place_count_stalls(const struct place_task *t, const struct place_shard
 			    uint32_t store);
 /* The other copies of a shard. Returns how many. */
 uint32_t place_list_others(const struct place_shard *s, uint32_t copy, uint32_t *others);
+/* The votes beside that of a copy that takes the place of `copy`: only a pair's witness has one. */
+uint32_t place_list_voters(const struct place_shard *s, uint32_t copy, uint32_t *others);
 /*
  * The store to take the place of `copy`, or of none if that is PLACE_NONE, at least `apart` from
  * the other copies. PLACE_NONE = there is none.

@@ -7,6 +7,7 @@
 #include "control/query/damage.h"
 #include "control/query/domains.h"
 #include "engine/core/rules.h"
+#include "engine/placement/drop.h"
 
 #define SUCCESSOR_MS 2000u /* after a volume is closed: a host that waits for it comes first */
 
@@ -103,6 +104,7 @@ static void describe_witness(const struct cluster_view *w, const struct copies *
 
 	if (!n)
 		return;
+	out->has_witness = true;
 	out->witness = (uint32_t)(n - w->nodes.node);
 	if (change == WITNESS_IS_SETTLED || !has_wanted_members(c))
 		return;
@@ -321,9 +323,9 @@ int balance_fail_count(struct cluster *cl, const struct meta_volume *v, uint32_t
 		cl, -ENOSPC,
 		"shard %u of volume %s can have only %u of %u replica%s: no other node%s%s "
 		"is running, out of maintenance, in another failure domain, and has "
-		"room. Add one and retry, or set a lower number",
+		"room%s. Add one and retry, or set a lower number",
 		v->shards[index].id, v->name, possible, wanted, PLURAL(wanted),
-		*v->class ? " of class " : "", v->class);
+		*v->class ? " of class " : "", v->class, v->thin ? "" : " to reserve its size");
 }
 
 /* A plan has one step per shard, so this plans until none is left. Each step counts as done. */
@@ -342,6 +344,14 @@ static int complete_shards(struct place_task *task, struct place_shard *shards)
 	return n;
 }
 
+static int refuse_reduction(struct cluster *cl, const struct meta_volume *v, uint32_t count)
+{
+	return cluster_fail(cl, -EINVAL,
+			    "one machine would hold a majority of %u replicas of volume %s: move a "
+			    "replica to a further machine first, or set a lower number",
+			    count, v->name);
+}
+
 int balance_check_targets(struct cluster *cl, struct cluster_view *w, const struct copies *c,
 			  uint32_t count)
 {
@@ -350,10 +360,11 @@ int balance_check_targets(struct cluster *cl, struct cluster_view *w, const stru
 	struct place_task task = {.stores = w->stores,
 				  .shards = shards,
 				  .nstores = (uint32_t)w->nodes.n,
+				  .goals = PLACE_RESERVE,
 				  .full_percent = cl->conf->full_percent};
-	int err;
+	int err = 0;
 
-	for (uint32_t i = 0; shards && i < v->nshards; i++) {
+	for (uint32_t i = 0; shards && !err && i < v->nshards; i++) {
 		struct place_shard *s = &shards[task.nshards];
 
 		*s = (struct place_shard){.volume = &v->uuid,
@@ -361,11 +372,17 @@ int balance_check_targets(struct cluster *cl, struct cluster_view *w, const stru
 					  .blocks = meta_shard_blocks(v, i),
 					  .wanted = count,
 					  .served = true}; /* so that no repair is planned */
-		task.nshards += describe_shard(w, c, s) && s->copies < count;
+		if (!describe_shard(w, c, s))
+			continue;
+		if (s->leaving)
+			s->store[__builtin_ctz(s->leaving)] = s->target;
+		if (s->copies > count && !s->adding && !place_can_reduce(w->stores, s))
+			err = refuse_reduction(cl, v, count);
+		task.nshards += s->copies < count;
 		s->leaving = s->adding = 0;
 	}
-	err = !shards || (task.nshards && complete_shards(&task, shards)) ? cluster_fail_memory(cl)
-									  : 0;
+	if (!err && (!shards || (task.nshards && complete_shards(&task, shards))))
+		err = cluster_fail_memory(cl);
 	for (uint32_t i = 0; !err && i < task.nshards; i++)
 		if (shards[i].copies < count)
 			err = balance_fail_count(cl, v, shards[i].index, shards[i].copies, count);

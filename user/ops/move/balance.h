@@ -32,7 +32,7 @@ int balance_plan(struct balance *b, struct cluster *cl, const struct cluster_vie
 /* Does the plan skip this volume for now? */
 bool balance_is_frozen(struct cluster *cl, const struct cluster_view *w, const struct copies *c,
 		       unsigned goals);
-/* Would plans find a node for each missing replica? w->stores get what they would add. */
+/* Would plans reach `count` replicas in each shard? w->stores get what they would add. */
 int balance_check_targets(struct cluster *cl, struct cluster_view *w, const struct copies *c,
 			  uint32_t count);
 int balance_fail_count(struct cluster *cl, const struct meta_volume *v, uint32_t index,

@@ -7,10 +7,30 @@
 #include "control/query/daemons.h"
 #include "control/query/domains.h"
 #include "ops/move/private.h"
+#include "ops/volume/promise.h"
 #include "ops/volume/space.h"
 
 #define LAG_MS	30000 /* for lagging replicas, if the move needs them in sync */
 #define LOCK_MS 30000
+
+/* Against creations, growths and other moves, which the store may not know yet. */
+static int check_promise(struct move *m, const struct meta_node *to, uint64_t blocks)
+{
+	size_t at = (size_t)(to - m->op.nodes.node);
+	AUTO(meta_volumes) all = {0};
+	uint64_t *room = NULL;
+	int err = m->has_promise_lock ? 0 : promise_lock(m->cl, &m->op.v);
+
+	XBD_ASSERT(at < m->op.nodes.n);
+	m->has_promise_lock = !err;
+	err = err ?: cluster_list_volumes(m->cl, &all);
+	err = err ?: promise_find_room(m->cl, &m->op.nodes, &all, blocks, &room);
+	if (!err && blocks > room[at])
+		err = promise_refuse(m->cl, &m->op.v, to->name, blocks, room[at],
+				     "choose another node");
+	free(room);
+	return err;
+}
 
 static int check_room(struct move *m, const struct meta_node *to, const struct xbd_info *info)
 {
@@ -32,13 +52,13 @@ static int check_room(struct move *m, const struct meta_node *to, const struct x
 		if (GUARD(MOVE_PROMISE, !m->op.v.thin) && !GUARD(MOVE_REPAIRS, !of[c->from].held))
 			promise += max_u64(meta_shard_blocks(&m->op.v, c->index), most) - most;
 	}
-	if (!need || (used + need) * 100 <= info->blocks * PLACE_LIMIT_ASKED)
-		return space_check_node(&m->op, to->name, need + promise, "the move",
-					"choose another node");
-	return cluster_fail(
-		m->cl, -ENOSPC,
-		"not enough space: %s more would fill node %s to over %u %%; choose another node",
-		SIZE_TEXT(need * XBD_BLOCK_SIZE), m->step.to->name, PLACE_LIMIT_ASKED);
+	if (need && (used + need) * 100 > info->blocks * PLACE_LIMIT_ASKED)
+		return cluster_fail(m->cl, -ENOSPC,
+				    "not enough space: %s more would fill node %s to over %u %%; "
+				    "choose another node",
+				    SIZE_TEXT(need * XBD_BLOCK_SIZE), to->name, PLACE_LIMIT_ASKED);
+	err = space_check_node(&m->op, to->name, need + promise, "the move", "choose another node");
+	return err || !promise ? err : check_promise(m, to, need + promise);
 }
 
 /* The target must respond, have the registered store, and be large enough. */
@@ -106,6 +126,9 @@ static int mark_shard(struct move *m, uint32_t i)
 			  !(move_used_slots(m, i, false) >> meta_find_slot(s, from) & 1);
 	int err = strcmp(from, to.node) ? GUARD(MOVE_OTHER_DISK, check_disk(m, s)) : 0;
 
+	/* A plan may be older than another move. Other refusals are more specific. */
+	if (!err && !s->joining && meta_find_slot(s, to.node) < 0)
+		err = domains_check_vote(m->cl, &m->op.nodes, &m->op.v, i, from, m->step.to);
 	if (err)
 		return err;
 	err = is_dropped || meta_adding_slots(&m->op.v, i)
@@ -182,6 +205,8 @@ static int begin_move(struct move *m)
 	for (struct deadline d = {LAG_MS};;) {
 		int err = move_edit(m, mark_replicas);
 
+		promise_unlock(m->cl);
+		m->has_promise_lock = false;
 		m->r->count = m->nchanges;
 		if (!err && m->nchanges && m->status)
 			err = has_replacements(m) ? replace_send(m) : move_send(m, "move");

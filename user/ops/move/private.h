@@ -24,8 +24,9 @@ struct move {
 	struct stepper *r;
 	struct cluster *cl;
 	struct balance_step step;
-	bool is_manual;		      /* no planner has chosen it */
-	bool has_lock;		      /* of a manual move */
+	bool is_manual; /* no planner has chosen it */
+	bool has_lock;	/* of a manual move */
+	bool has_promise_lock;
 	struct op op;		      /* its record follows the metadata: the volume may grow */
 	struct daemon_status *status; /* of the owner; NULL = none replies */
 	struct change *changes;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Replicas join and leave their shards. */
 #include "base/guard.h"
+#include "control/query/domains.h"
 #include "control/query/look_up.h"
 #include "engine/core/record.h"
 #include "ops/volume/clone.h"
@@ -137,6 +138,9 @@ static int mark_count(struct move *m, struct commit *commit)
 			v->shards[i].member[slot] = (struct meta_member){0};
 			slot = -ENOENT;
 		}
+		if (slot < 0 && m->step.to &&
+		    domains_check_vote(m->cl, &m->op.nodes, v, i, NULL, m->step.to))
+			return -ERESTART; /* the plan is older than a move */
 		if (slot < 0 && m->step.to)
 			slot = meta_add_begin(v, i, node, move_used_slots(m, i, true));
 		if (slot == -ENOSPC)

@@ -48,7 +48,7 @@ int volume_move(struct stepper *r, const char *volume, const char *from, const c
 		bool waits);
 /* Records how many replicas the volume should have; the planner does the rest. *old: before. */
 int replicas_set_count(struct cluster *cl, const char *volume, uint32_t count, uint32_t *old);
-/* Whether `node` is a witness. */
+/* Whether `node` is a witness, and apart from the replicas if their number has yet to change. */
 int witness_check_name(struct cluster *cl, const char *volume, const char *node);
 /*
  * Records the witness that a pair should have; the planner does the rest. node: NULL = the default

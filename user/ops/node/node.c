@@ -5,6 +5,7 @@
 #include "base/plural.h"
 #include "control/claim.h"
 #include "control/query/daemons.h"
+#include "control/query/domains.h"
 #include "control/query/hosts.h"
 #include "control/query/identity.h"
 #include "ops/volume/leftovers.h"
@@ -238,6 +239,20 @@ static bool is_same_node(const struct meta_node *a, const struct meta_node *b)
 	       !strcmp(a->zone, b->zone) && !strcmp(a->class, b->class);
 }
 
+/* A new store under an old name gets that node's replicas, wherever it is. */
+static int check_replacement(struct cluster *cl, const struct nodes *nodes,
+			     const struct meta_node *n)
+{
+	AUTO(meta_volumes) all = {0};
+	int err = cluster_list_volumes(cl, &all);
+
+	FOR_EACH (v, all)
+		FOR_ALL_SLOTS (v, i, k)
+			if (!err && !strcmp(node_in(v, i, k), n->name))
+				err = domains_check_vote(cl, nodes, v, i, n->name, n);
+	return err;
+}
+
 static int store_node(struct cluster *cl, struct meta_node *n, enum change allowed)
 {
 	struct commit c = {.cl = cl};
@@ -247,6 +262,8 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 
 	n->version = old ? old->version : 0;
 	err = err ?: place_node(cl, n, old);
+	if (!err && old && !uuid_equal(&old->store, &n->store))
+		err = check_replacement(cl, &nodes, n);
 	if (old && !*n->more && !n->drops_more && !strcmp(old->addr, n->addr))
 		memcpy(n->more, old->more, sizeof(n->more));
 	cl->has_changed |= !err && (!old || !is_same_node(old, n));

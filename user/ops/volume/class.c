@@ -140,3 +140,33 @@ int class_check_room(struct cluster *cl, const struct nodes *nodes, const struct
 		"node list\", and add disks or choose another --class",
 		v->name, v->replicas, PLURAL(v->replicas), v->class, disks);
 }
+
+static int count_fitting(const struct nodes *nodes, const char *class, uint32_t replicas)
+{
+	bool *allowed = calloc(nodes->n + 1, sizeof(*allowed));
+	int n;
+
+	if (!allowed)
+		return -ENOMEM;
+	for (size_t i = 0; i < nodes->n; i++)
+		allowed[i] = takes_data(&nodes->node[i]) && class_admits(class, &nodes->node[i]);
+	n = domains_count_fitting(nodes, allowed, replicas);
+	free(allowed);
+	return n;
+}
+
+int class_check_machines(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	int own = count_fitting(nodes, v->class, v->replicas);
+	int all = count_fitting(nodes, "", v->replicas);
+
+	if (own < 0 || all < 0)
+		return cluster_fail_memory(cl);
+	if (own == all)
+		return 0;
+	return cluster_fail(
+		cl, -ENOSPC,
+		"one machine would hold a majority of volume %s, because the disks of "
+		"class %s are on too few machines: add disks, or choose another --class",
+		v->name, v->class);
+}

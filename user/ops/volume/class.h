@@ -27,4 +27,8 @@ int class_check_node(struct cluster *cl, const struct meta_volume *v, const stru
 /* Fails if the volume's class has fewer disks than it has replicas. */
 int class_check_room(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v);
 
+/* For a new class: fails if its nodes are on too few machines, and those of the cluster are not. */
+int class_check_machines(struct cluster *cl, const struct nodes *nodes,
+			 const struct meta_volume *v);
+
 #endif

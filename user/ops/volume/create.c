@@ -12,6 +12,7 @@
 #include "ops/volume/encryption.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/leftovers.h"
+#include "ops/volume/promise.h"
 #include "ops/volume/shards.h"
 #include "ops/volume/witness.h"
 
@@ -140,7 +141,9 @@ int create_locked(struct op *op, const struct volume_request *r)
 	if (err)
 		return err;
 	nodes_adopt(op->cl, &op->nodes);
-	return place_volume(op, r) ?: add_shards(op, 0);
+	err = promise_lock(op->cl, &op->v) ?: place_volume(op, r) ?: add_shards(op, 0);
+	promise_unlock(op->cl);
+	return err;
 }
 
 static bool lacks_keys(struct op *op)
@@ -354,8 +357,9 @@ int volume_grow(struct op *op, struct volume_growth *g)
 			return err;
 		v->size = size;
 		v->thin |= g->thin;
-		err = class_check_room(op->cl, &op->nodes, v);
+		err = class_check_room(op->cl, &op->nodes, v) ?: promise_lock(op->cl, v);
 		err = err ?: plan_shards(op->cl, &op->nodes, v, NULL) ?: add_shards(op, had);
+		promise_unlock(op->cl);
 		if ((err != -XBD_ESTALE && err != -EAGAIN) || tries == CREATE_TRIES ||
 		    op_read(op, v->name, &v->uuid) || v->size != g->old_size)
 			return err;

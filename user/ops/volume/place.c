@@ -7,9 +7,10 @@
 #include "control/query/ancestry.h"
 #include "control/query/domains.h"
 #include "control/query/hosts.h"
-#include "engine/core/epochs.h"
+#include "engine/placement/majority.h"
 #include "engine/placement/placement.h"
 #include "ops/volume/class.h"
+#include "ops/volume/promise.h"
 
 #define FEWER_TEXT (XBD_NAME_MAX + 32)
 
@@ -22,6 +23,10 @@ struct candidates {
 	uint32_t enough;	   /* no more are added */
 	struct meta_intents intents;
 	struct meta_volumes volumes;
+	/* By node, unless the volume is thin: its blocks before and now, and those that may be
+	 * added. */
+	uint64_t *had, *own, *room;
+	bool *can_reserve; /* the next shard */
 };
 
 static void candidates_free(struct candidates *c)
@@ -30,10 +35,14 @@ static void candidates_free(struct candidates *c)
 	meta_intents_free(&c->intents);
 	free(c->store);
 	free(c->allowed);
+	free(c->had);
+	free(c->own);
+	free(c->room);
+	free(c->can_reserve);
 }
 
 /* Nodes that get new shards only if there are too few others. */
-enum avoid { AVOID_NONE, AVOID_DOWN, AVOID_MAINTENANCE };
+enum avoid { AVOID_NONE, AVOID_MAJORITY, AVOID_DOWN, AVOID_MAINTENANCE };
 
 static void add_candidate(struct candidates *c, const struct meta_node *n)
 {
@@ -98,17 +107,49 @@ static void choose_nodes(struct candidates *c, const struct meta_volume *v)
 				   (uint32_t)min_u64(max, c->enough));
 }
 
+static uint32_t count_fitting(const struct candidates *c, uint32_t replicas)
+{
+	return place_count_fitting(c->store, (uint32_t)c->nodes->n, c->allowed, replicas);
+}
+
+static bool is_beside_witness(const struct candidates *c, const struct meta_node *witness,
+			      uint32_t store)
+{
+	uint32_t at = (uint32_t)(witness - c->nodes->node);
+
+	return place_has_majority(c->store, store, &at, 1, 3);
+}
+
 static void close_stores(struct candidates *c, const struct meta_volume *v, enum avoid avoid)
 {
+	const struct meta_node *witness =
+		v->replicas == 2 ? nodes_find(c->nodes, v->witness.node) : NULL;
+
 	for (size_t i = 0; i < c->nodes->n; i++) {
 		const struct meta_node *n = &c->nodes->node[i];
 
 		c->store[i].closed =
 			n->drained || !class_admits(v->class, n) ||
+			(avoid >= AVOID_MAJORITY && witness &&
+			 is_beside_witness(c, witness, (uint32_t)i)) ||
 			(avoid >= AVOID_DOWN && c->nodes->live &&
 			 !node_works(&c->nodes->live[i])) ||
 			(avoid >= AVOID_MAINTENANCE &&
 			 meta_intents_find(&c->intents, INTENT_MAINTENANCE, &n->store));
+	}
+}
+
+/* Those with which no further replica would fit. */
+static void close_useless_stores(struct candidates *c, const struct meta_volume *v)
+{
+	uint32_t before = count_fitting(c, v->replicas);
+
+	for (size_t i = 0; i < c->nodes->n; i++) {
+		if (c->allowed[i] || c->store[i].closed)
+			continue;
+		c->allowed[i] = true;
+		c->store[i].closed = count_fitting(c, v->replicas) == before;
+		c->allowed[i] = false;
 	}
 }
 
@@ -126,40 +167,70 @@ static uint32_t count_disks(const struct candidates *c)
 	return disks;
 }
 
+static bool is_third_machine(const struct candidates *c, const struct meta_node *witness)
+{
+	for (uint32_t i = 0; i < c->nodes->n; i++)
+		if (c->allowed[i] && is_beside_witness(c, witness, i))
+			return false;
+	return true;
+}
+
 /* Two servers need a witness for what three replicas would give. */
 static const char *advise_fewer(const struct candidates *c, const struct meta_volume *v,
 				char text[FEWER_TEXT])
 {
-	if (count_disks(c) != 2 || v->replicas < 3)
+	if (count_fitting(c, 2) != 2 || count_fitting(c, 3) != 2 || v->replicas < 3)
 		return "--replicas";
 	for (const struct meta_node *n = c->nodes->node; n < c->nodes->node + c->nodes->n; n++)
-		if (n->witness && !n->drained) {
+		if (n->witness && !n->drained && is_third_machine(c, n)) {
 			snprintf(text, FEWER_TEXT, "--replicas 2 --witness %s", n->name);
 			return text;
 		}
 	return "--replicas 2, with a witness on a third machine: see xbd-witness-run(1)";
 }
 
-/* As few nodes as possible are down, so that the others are a majority of each shard. */
-static int find_candidates(struct cluster *cl, struct candidates *c, const struct meta_volume *v,
-			   const char *among)
+static int add_candidates(struct cluster *cl, struct candidates *c, const struct meta_volume *v,
+			  const char *among, uint32_t enough)
+{
+	c->enough = enough;
+	if (among)
+		return add_named_nodes(cl, c, among);
+	choose_nodes(c, v);
+	return 0;
+}
+
+static int refuse_majority(struct cluster *cl, const struct candidates *c,
+			   const struct meta_volume *v, const char *among)
+{
+	char fewer[FEWER_TEXT];
+
+	if (*v->witness.node && count_fitting(c, v->replicas) == v->replicas)
+		return cluster_fail(cl, -ENOSPC,
+				    "the machine of witness %s would also hold a replica, and so a "
+				    "majority: add a machine, or use another --witness or none",
+				    v->witness.node);
+	return cluster_fail(cl, -ENOSPC,
+			    "one machine would hold a majority of the %u replicas of volume %s, "
+			    "because the nodes %s%s are on too few machines: add one, or use %s%s",
+			    v->replicas, v->name,
+			    among	? "in --nodes"
+			    : *v->class ? "of class "
+					: "of the cluster",
+			    among ? "" : v->class, v->version ? "xbd volume set " : "",
+			    advise_fewer(c, v, fewer));
+}
+
+static int refuse_nodes(struct cluster *cl, struct candidates *c, const struct meta_volume *v,
+			const char *among)
 {
 	AUTO(cluster_hosts) hosts = {0};
 	char fewer[FEWER_TEXT];
+	int err;
 
-	for (int avoid = AVOID_MAINTENANCE; avoid >= AVOID_NONE;) {
-		uint32_t before = c->n;
-		int err;
-
-		c->enough = avoid == AVOID_NONE ? c->n + v->replicas - count_disks(c) : UINT32_MAX;
-		close_stores(c, v, (enum avoid)avoid);
-		err = among ? add_named_nodes(cl, c, among) : 0;
-		if (!among)
-			choose_nodes(c, v);
-		if (err || count_disks(c) >= v->replicas)
-			return err;
-		avoid -= avoid != AVOID_NONE || c->n == before;
-	}
+	close_stores(c, v, AVOID_NONE);
+	err = add_candidates(cl, c, v, among, UINT32_MAX);
+	if (err || count_disks(c) >= v->replicas)
+		return err ?: refuse_majority(cl, c, v, among);
 	if (count_disks(c) < c->n)
 		return cluster_fail(
 			cl, -ENOSPC,
@@ -176,91 +247,97 @@ static int find_candidates(struct cluster *cl, struct candidates *c, const struc
 		hosts.n ? "cluster join" : "node add", advise_fewer(c, v, fewer));
 }
 
+/* A volume can use only so many nodes, so some are left for machines that are down. */
+static uint32_t limit_running(const struct candidates *c, const struct meta_volume *v)
+{
+	for (size_t i = 0; i < c->nodes->n; i++)
+		if (c->store[i].closed && !c->nodes->node[i].drained &&
+		    class_admits(v->class, &c->nodes->node[i]))
+			return PLACE_VOLUME_STORES_MAX - XBD_REPLICAS_MAX;
+	return UINT32_MAX;
+}
+
+/* As few nodes as possible are down, so that the others are a majority of each shard. */
+static int find_candidates(struct cluster *cl, struct candidates *c, const struct meta_volume *v,
+			   const char *among)
+{
+	for (int avoid = AVOID_MAINTENANCE; avoid >= AVOID_MAJORITY;) {
+		uint32_t before = c->n, enough;
+		int err;
+
+		close_stores(c, v, (enum avoid)avoid);
+		enough = among || v->nshards ? UINT32_MAX : limit_running(c, v);
+		if (avoid == AVOID_MAJORITY) {
+			close_useless_stores(c, v);
+			enough = c->n + 1;
+		}
+		err = add_candidates(cl, c, v, among, enough);
+		if (err || count_fitting(c, v->replicas) == v->replicas)
+			return err;
+		avoid -= avoid != AVOID_MAJORITY || c->n == before;
+	}
+	return refuse_nodes(cl, c, v, among);
+}
+
+static uint64_t count_need(const struct candidates *c, size_t node)
+{
+	return c->own[node] - min_u64(c->own[node], c->had[node]);
+}
+
+/* False: too few candidates can reserve so many blocks. */
+static bool find_reserving(struct candidates *c, uint64_t blocks, uint32_t replicas)
+{
+	for (size_t i = 0; i < c->nodes->n; i++)
+		c->can_reserve[i] = c->allowed[i] && count_need(c, i) + blocks <= c->room[i];
+	return place_count_fitting(c->store, (uint32_t)c->nodes->n, c->can_reserve, replicas) ==
+	       replicas;
+}
+
 static void place_shard(struct candidates *c, struct meta_volume *v, uint32_t index)
 {
 	struct place_demand d = {&v->uuid, index, meta_shard_blocks(v, index), c->allowed};
 	struct meta_shard *s = &v->shards[index];
 	uint32_t chosen[XBD_REPLICAS_MAX];
-	int err = place_shard_copies(c->store, (uint32_t)c->nodes->n, &d, v->replicas, chosen);
+	int err;
 
-	XBD_ASSERT(!err); /* there are as many candidates as replicas */
-	for (uint32_t i = 0; i < v->replicas; i++)
+	if (!v->thin && GUARD(PROMISE_CHOOSES_NODES, find_reserving(c, d.blocks, v->replicas)))
+		d.allowed = c->can_reserve;
+	err = place_shard_copies(c->store, (uint32_t)c->nodes->n, &d, v->replicas, chosen);
+	XBD_ASSERT(!err); /* find_candidates() has counted them */
+	for (uint32_t i = 0; i < v->replicas; i++) {
 		s->member[i] = node_member(&c->nodes->node[chosen[i]]);
-}
-
-/*
- * Shards with reused numbers start above every epoch that any store has retired, so that nothing
- * sent to the old ones fits them.
- */
-static int find_first_epoch(struct cluster *cl, uint32_t *epoch)
-{
-	AUTO(nodes) now = {0};
-	int err = nodes_query(cl, &now);
-
-	*epoch = 2;
-	for (size_t i = 0; !err && i < now.n; i++) {
-		const struct node_live *live = &now.live[i];
-
-		*epoch = (uint32_t)max_u64(*epoch, live->info.ended + 1);
-		if (!(live->info.flags & XBD_INFO_REUSES))
-			err = cluster_fail(
-				cl, -ENOTCONN,
-				"all shard numbers are allocated; reusing those of deleted "
-				"volumes requires all nodes, but node %s (%s) %s",
-				now.node[i].name, now.node[i].addr,
-				live->answers ? "is out of service after a disk error" : live->why);
-		else if (*epoch >= EPOCH_READ_ONLY)
-			err = cluster_fail(
-				cl, -ENOSPC,
-				"node %s (%s) held a shard that has exhausted its epochs",
-				now.node[i].name, now.node[i].addr);
+		if (!v->thin)
+			c->own[chosen[i]] += d.blocks;
 	}
-	return err;
 }
 
-/* All numbers were given out: use those of deleted volumes again. */
-static int reuse_numbers(struct cluster *cl, struct meta_volume *v, uint32_t first)
+/* v has its new size, and its new shards have no members yet. */
+static int find_room(struct cluster *cl, struct candidates *c, const struct meta_volume *v)
 {
-	uint32_t *ids;
-	int err;
+	const struct meta_volume *was = ancestry_find(c->volumes.at, c->volumes.n, &v->uuid);
 
-	XBD_ASSERT(v->nshards > first);
-	ids = calloc(v->nshards - first, sizeof(*ids));
-	if (!ids)
+	c->had = domains_count_promised(c->nodes, was, was != NULL);
+	c->own = domains_count_promised(c->nodes, v, 1);
+	c->can_reserve = calloc(c->nodes->n + 1, sizeof(*c->can_reserve));
+	if (!c->had || !c->own || !c->can_reserve)
 		return cluster_fail_memory(cl);
-	err = find_first_epoch(cl, &v->since);
-	err = err ?: cluster_result(cl, meta_shard_ids_again(cl->meta, v->nshards - first, ids));
-	for (uint32_t i = first; !err && i < v->nshards; i++)
-		v->shards[i].id = ids[i - first];
-	free(ids);
-	return err;
+	return promise_find_room(cl, c->nodes, &c->volumes, v->size / XBD_BLOCK_SIZE, &c->room);
 }
 
-/* Old records would give out numbers again that volumes have got since. */
-static int skip_numbers_in_use(struct cluster *cl, const struct nodes *nodes)
+/* A promise that a store cannot keep would take the space of earlier ones. */
+static int check_promises(struct cluster *cl, const struct candidates *c,
+			  const struct meta_volume *v)
 {
-	uint32_t highest = 0;
-	int err;
+	const char *remedy = v->version
+				     ? "free space, add nodes, or use --thin, which also ends the "
+				       "reservation of the present size"
+			     : meta_is_clone(v) ? "free space, add nodes, or omit --reserve"
+						: "free space, add nodes, or use --thin";
 
-	for (size_t i = 0; nodes->live && i < nodes->n; i++)
-		highest = max_u64(nodes->live[i].highest, highest);
-	err = highest ? meta_shard_ids_skip(cl->meta, highest) : 0;
-	return err == -XBD_ENOTFOUND ? 0 : err;
-}
-
-int plan_numbers(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
-		 uint32_t first)
-{
-	uint32_t id = 0;
-	int err = GUARD(FRESH_SHARD_NUMBERS, skip_numbers_in_use(cl, nodes));
-
-	err = err ?: meta_shard_ids(cl->meta, v->nshards - first, &id);
-	if (err == -ENOSPC)
-		return reuse_numbers(cl, v, first);
-	if (err)
-		return cluster_result(cl, err);
-	for (uint32_t i = first; i < v->nshards; i++)
-		v->shards[i].id = id++;
+	for (size_t i = 0; i < c->nodes->n; i++)
+		if (count_need(c, i) > c->room[i])
+			return promise_refuse(cl, v, c->nodes->node[i].name, count_need(c, i),
+					      c->room[i], remedy);
 	return 0;
 }
 
@@ -276,6 +353,8 @@ static int add_shards(struct cluster *cl, struct candidates *c, struct meta_volu
 	v->shards = shards;
 	memset(shards + had, 0, (want - had) * sizeof(*shards));
 	v->nshards = want;
+	if (!v->thin && (err = find_room(cl, c, v)))
+		return err;
 	for (uint32_t i = had; i < want; i++)
 		place_shard(c, v, i);
 	for (size_t i = 0; i < c->nodes->n && !err; i++) {
@@ -285,50 +364,9 @@ static int add_shards(struct cluster *cl, struct candidates *c, struct meta_volu
 			err = node_check_size(cl, n->name, n->blocks, v,
 					      "add nodes, or use --thin to overcommit");
 	}
-	return err ? -EFBIG : 0;
-}
-
-/* By the metadata, which also covers a node that is down, and by the node's own figures. */
-static uint64_t find_unpromised(const struct nodes *nodes, size_t i, uint64_t promised)
-{
-	const struct node_live *live = nodes->live ? &nodes->live[i] : NULL;
-	uint64_t blocks = nodes->node[i].blocks;
-	uint64_t left = blocks ? blocks - min_u64(blocks, promised) : UINT64_MAX;
-
-	if (live && node_works(live))
-		left = min_u64(left, live->free - min_u64(live->free, live->reserve));
-	return left;
-}
-
-/*
- * A promise that a store cannot keep would take the space of earlier ones, and stop its thin
- * volumes at once. Released commands may overcommit, so the volume becomes thin instead.
- */
-static int limit_promise(struct cluster *cl, const struct candidates *c, struct meta_volume *v)
-{
-	const struct meta_volume *was = ancestry_find(c->volumes.at, c->volumes.n, &v->uuid);
-	uint64_t *all = domains_count_promised(c->nodes, c->volumes.at, c->volumes.n);
-	uint64_t *had = domains_count_promised(c->nodes, was, was != NULL);
-	uint64_t *own = domains_count_promised(c->nodes, v, 1);
-	int err = all && had && own ? 0 : cluster_fail_memory(cl);
-
-	for (size_t i = 0; all && had && own && i < c->nodes->n && !v->thin; i++) {
-		uint64_t need = own[i] - min_u64(own[i], had[i]);
-		uint64_t left = find_unpromised(c->nodes, i, all[i]);
-
-		if (!GUARD(PROMISE_FITS, need > left))
-			continue;
-		v->thin = v->lacked_space = true;
-		cluster_note(cl,
-			     "volume %s is thin, and its writes can run out of space: it needs %s "
-			     "on node %s, which can reserve only %s; see \"xbd df\"",
-			     v->name, SIZE_TEXT(need * XBD_BLOCK_SIZE), c->nodes->node[i].name,
-			     SIZE_TEXT(left * XBD_BLOCK_SIZE));
-	}
-	free(all);
-	free(had);
-	free(own);
-	return err;
+	if (err)
+		return -EFBIG;
+	return v->thin ? 0 : GUARD(PROMISE_FITS, check_promises(cl, c, v));
 }
 
 static void note_shared_machine(struct cluster *cl, const struct nodes *nodes,
@@ -386,8 +424,8 @@ int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 		return err;
 	/* What all volumes have placed on each node decides where there is space. */
 	domains_fill(nodes, c.volumes.at, c.volumes.n, c.store);
-	err = find_candidates(cl, &c, v, among) ?: add_shards(cl, &c, v, want);
-	err = err ?: limit_promise(cl, &c, v);
+	err = want > v->nshards ? find_candidates(cl, &c, v, among) : 0;
+	err = err ?: add_shards(cl, &c, v, want);
 	if (!err)
 		note_shared_machine(cl, nodes, v);
 	return among ? err : plan_name_drained(cl, err);

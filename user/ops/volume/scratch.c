@@ -142,6 +142,22 @@ static int fit_size(struct cluster *cl, struct scratch *s)
 	return err;
 }
 
+/* Up to REPLICAS, as far as the usable nodes can hold them. */
+static int choose_replicas(struct cluster *cl, struct scratch *s)
+{
+	bool *usable = calloc(s->nodes.n + 1, sizeof(*usable));
+	int n;
+
+	for (size_t i = 0; usable && i < s->nodes.n; i++)
+		usable[i] = !s->use[i].skipped;
+	n = usable ? domains_count_fitting(&s->nodes, usable, REPLICAS) : -ENOMEM;
+	free(usable);
+	if (n < 0)
+		return cluster_fail_memory(cl);
+	s->replicas = (uint32_t)n;
+	return 0;
+}
+
 static int plan_volumes(struct cluster *cl, struct scratch *s)
 {
 	int usable;
@@ -153,7 +169,8 @@ static int plan_volumes(struct cluster *cl, struct scratch *s)
 	usable = select_nodes(cl, s);
 	if (usable <= 0)
 		return usable ?: cluster_fail(cl, -ENOSPC, "no node is usable; see \"xbd status\"");
-	s->replicas = s->replicas ?: (uint32_t)min_u64((uint32_t)usable, REPLICAS);
+	if (!s->replicas && choose_replicas(cl, s))
+		return -ENOMEM;
 	if (s->replicas > (uint32_t)usable)
 		return cluster_fail(cl, -ENOSPC, "%u %s %u usable node%s, but the cluster has %d",
 				    s->replicas,

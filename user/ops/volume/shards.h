@@ -38,11 +38,12 @@ int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct me
 /*
  * Extends v->shards from v->nshards to what v->size needs, and chooses their nodes. It writes no
  * metadata. `among` restricts the nodes ("a,b,c", from the option --nodes); NULL = all that are no
- * witnesses. After a failure v may have shards that are not filled in: forget it.
+ * witnesses. After a failure v may have shards that are not filled in: forget it. A caller that
+ * will store the result holds promise_lock().
  */
 int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		const char *among);
-/* Has the metadata give out numbers for the shards from `first` on. */
+/* numbers.c: has the metadata give out numbers for the shards from `first` on. */
 int plan_numbers(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		 uint32_t first);
 /* If err is a lack of nodes or space, adds a drained node to cl->why. Returns err. */

@@ -78,8 +78,7 @@ static const char *find_conflict(const struct creation *n)
 		return "encryption";
 	if (has_other_sector_size(n, v))
 		return "sector size";
-	if (!*n->parent.text &&
-	    n->p.is_thin != (get_flag(v, "thin") && !get_flag(v, "lacked_space")))
+	if (!*n->parent.text && n->p.is_thin != get_flag(v, "thin"))
 		return "provisioning";
 	/* A volume has no limits until the last step. */
 	if ((iops || bandwidth) && (iops != n->p.max_iops || bandwidth != n->p.max_bandwidth))

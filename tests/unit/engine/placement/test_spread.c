@@ -286,7 +286,8 @@ static void no_shard_has_two_copies_on_one_disk(void **state)
 	uint32_t chosen[4];
 
 	for (unsigned i = 0; i < 6; i++)
-		store[i] = (struct place_store){.weight = 100000, .disk = disk[i]};
+		store[i] = (struct place_store){
+			.weight = 100000, .is_only_machine = true, .disk = disk[i]};
 	for (uint32_t i = 0; i < 100; i++) {
 		struct place_demand d = {&volume, i, SHARD, NULL};
 

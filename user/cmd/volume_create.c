@@ -65,6 +65,7 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 		.reserves = cmd_opt(line, "reserve"),
 		.encrypted = cmd_opt(line, "encrypt"),
 		.may_exist = unit_option || cmd_opt(line, "if-missing"),
+		.may_have_data = cmd_opt(line, "if-missing"),
 		.keeps_owner = cmd_opt(line, "keep-owner"),
 	};
 	if (cli_check_name(c, name, "volume name") || create_check_size(c))
@@ -162,9 +163,9 @@ int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out)
 	return 0;
 }
 
-static int create_with_standbys(struct cli *c, const struct volume_request *r, const char *list)
+static int create_with_standbys(struct cli *c, struct volume_request r, const char *list)
 {
-	const char *name = r->name;
+	const char *name = r.name;
 	struct meta_standbys hosts = {0};
 	struct meta_volume v;
 	AUTO(site) s = {0};
@@ -177,12 +178,13 @@ static int create_with_standbys(struct cli *c, const struct volume_request *r, c
 	 ?: cli_site_result(c, &s, members_check_hosts(&s, &hosts, &has_all));
 	if (err)
 		return err;
-	res = volume_create(&c->cluster, r, &v);
+	r.standbys = &hosts;
+	res = volume_create(&c->cluster, &r, &v);
 	if (res < 0)
 		return fail_creation(c, res);
 	if (!res && !c->line.json)
 		(void)print_volume(c, &v, NULL);
-	err = cli_result(c, volume_set_standbys(&c->cluster, name, &hosts, NULL))
+	err = cli_result(c, volume_set_standbys(&c->cluster, name, &hosts, &v.standbys))
 		      ?: cli_site_result(c, &s, members_start_standbys(&s, name, has_all));
 	if (err)
 		return err;
@@ -199,7 +201,7 @@ int cmd_volume_create(struct cli *c)
 	int err = create_read_request(c, c->line.arg[0], &r);
 
 	if (err || standbys)
-		return err ?: create_with_standbys(c, &r, standbys);
+		return err ?: create_with_standbys(c, r, standbys);
 	return finish_creation(c, volume_create(&c->cluster, &r, &v), &v, NULL);
 }
 

@@ -214,6 +214,8 @@ int meta_node_list(struct meta *m, struct meta_node **out, size_t *count);
 int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v);
 /* The place of a host among the standbys; -1 = it is not named. */
 int meta_standby_find(const struct meta_standbys *s, const char *host);
+/* Also in their order. */
+bool meta_standbys_equal(const struct meta_standbys *a, const struct meta_standbys *b);
 /* Differs if the size, the generation, the members or the standbys do. Never 0. */
 uint32_t meta_volume_digest(const struct meta_volume *v);
 /* Only the version of its record, which is cheaper. */

@@ -60,6 +60,14 @@ int meta_standby_find(const struct meta_standbys *s, const char *host)
 	return -1;
 }
 
+bool meta_standbys_equal(const struct meta_standbys *a, const struct meta_standbys *b)
+{
+	for (uint32_t i = 0; i < b->n; i++)
+		if (meta_standby_find(a, b->host[i]) != (int)i)
+			return false;
+	return a->n == b->n;
+}
+
 static uint32_t add_member(uint32_t sum, const struct meta_member *m)
 {
 	sum = crc32c(sum, m->node, strlen(m->node) + 1);

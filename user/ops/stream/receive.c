@@ -320,6 +320,8 @@ static int find_volume(struct receiver *x)
 
 	pending_settle(x->t->cl, NULL);
 	res = op_begin(&op, x->t->cl, x->t->volume, OP_EDIT) ?: is_received(x, &op.nodes, &op.v);
+	if (!res && uuid_zero(&x->header->from) && !x->header->start)
+		res = GUARD(RECEIVE_AS_PLACED, create_check_placement(&op, x->r->request));
 	res = res ?: check_space(x, &op);
 	x->t->only_checks =
 		!res && (cluster_get_intent(op.cl, INTENT_SILENT, &op.v.uuid, &silent) ||

@@ -7,6 +7,7 @@
 #include "control/query/identity.h"
 #include "control/query/look_up.h"
 #include "control/query/revision.h"
+#include "engine/core/record.h"
 #include "ops/snapshot_limits.h"
 #include "ops/volume/class.h"
 #include "ops/volume/encryption.h"
@@ -198,7 +199,68 @@ static const char *find_difference(const struct op *op, const struct volume_requ
 		return "witness";
 	if (r->class && !class_equal(*v->class ? v->class : CLASS_NONE, r->class))
 		return "class";
+	if (r->standbys && v->standbys.n && !meta_standbys_equal(&v->standbys, r->standbys))
+		return "standbys";
 	return r->nodes && !lies_on(op, r->nodes) ? "nodes" : NULL;
+}
+
+static int check_options(struct op *op, const struct volume_request *r,
+			 const struct meta_volume *want)
+{
+	const char *option = find_difference(op, r, want);
+
+	if (!option)
+		return 0;
+	return cluster_fail(
+		op->cl, -XBD_EEXISTS,
+		"volume %s already exists, and differs in --%s: see \"xbd volume info %s\"",
+		op->v.name, option, op->v.name);
+}
+
+int create_check_placement(struct op *op, struct volume_request r)
+{
+	AUTO(meta_volume) want = {0};
+
+	r.size = size_without_padding(&op->v.uuid, op->v.size);
+	r.replicas = r.replicas ?: op->v.replicas;
+	r.encrypted = op->v.encrypted;
+	r.sector_size = 0;
+	r.thin = false; /* a reservation is more than that asks for */
+	return request_describe(op->cl, &r, NULL, &want) ?: check_options(op, &r, &want);
+}
+
+/* An acknowledged write is on so many replicas that one of them must reply. */
+static bool is_known_empty(const struct copies *c, uint32_t shard)
+{
+	uint32_t unknown = 0, keys = !shard && c->v->encrypted;
+	struct xbd_record rec;
+
+	META_MEMBERS (&c->v->shards[shard], k) {
+		const struct copy *copy = &c->of[shard][k];
+
+		if (copy->used > keys)
+			return false;
+		unknown += !copy->here || !copy->held || !copy->counted || copy->is_joining;
+	}
+	meta_shard_record(c->v, shard, &rec);
+	return unknown < rec_least_acks(&rec);
+}
+
+/* Without encryption, only a snapshot or a stream gives a volume a book. */
+static int check_unwritten(struct op *op)
+{
+	AUTO(copies) c = {0};
+	int err = copies_ask(&c, op->cl, &op->nodes, &op->v);
+	bool is_empty = op->v.has_book == op->v.encrypted;
+
+	for (uint32_t i = 0; !err && is_empty && i < op->v.nshards; i++)
+		is_empty = is_known_empty(&c, i);
+	if (err || is_empty)
+		return err;
+	return cluster_fail(op->cl, -XBD_EEXISTS,
+			    "volume %s already exists, and may have data: choose another name, or "
+			    "add --if-missing to keep it",
+			    op->v.name);
 }
 
 /* op->v becomes the existing volume, if an interrupted command with this request has left it. */
@@ -206,20 +268,17 @@ static int check_name(struct op *op, const struct volume_request *r)
 {
 	const struct meta_volume want = op->v, *v = &op->v;
 	int err = op_read(op, r->name, NULL);
-	const char *option;
 
 	if (err)
 		return err == -XBD_ENOTFOUND ? 0 : err;
 	if (meta_is_clone(v) || r->for_stream ||
 	    GUARD(CREATE_NEW_NAME, !(r->may_exist || lacks_keys(op))))
 		return cluster_fail(op->cl, -XBD_EEXISTS, "volume %s already exists", v->name);
-	option = find_difference(op, r, &want);
-	if (option)
-		return cluster_fail(
-			op->cl, -XBD_EEXISTS,
-			"volume %s already exists, and differs in --%s: see \"xbd volume "
-			"info %s\"",
-			v->name, option, v->name);
+	err = check_options(op, r, &want);
+	if (!err && !r->may_have_data)
+		err = GUARD(CREATE_KEEPS_ONLY_EMPTY, check_unwritten(op));
+	if (err)
+		return err;
 	cluster_note(op->cl, "keeping the existing volume %s", v->name);
 	return 0;
 }

@@ -16,6 +16,8 @@ int volume_create(struct cluster *cl, const struct volume_request *r, struct met
 /* Would v be refused with these nodes, which need not be registered yet? Takes *nodes. */
 int volume_check_create(struct cluster *cl, const struct volume_request *r,
 			const struct meta_volume *v, struct nodes *nodes);
+/* Fails if the existing volume op->v contradicts an option for its placement. */
+int create_check_placement(struct op *op, struct volume_request r);
 /* Calls r->register_nodes for op->v, and renews op->nodes. */
 int create_register_nodes(struct op *op, const struct volume_request *r);
 

@@ -10,13 +10,15 @@ struct volume_request {
 	const char *name;
 	uint64_t size, shard_size; /* bytes; the caller has checked their range and alignment */
 	uint32_t sector_size, replicas, min_copies;
-	const char *mode;		     /* "majority" or "in-sync" */
-	const char *nodes, *witness, *class; /* as the options of these names */
+	const char *mode;		      /* "majority" or "in-sync" */
+	const char *nodes, *witness, *class;  /* as the options of these names */
+	const struct meta_standbys *standbys; /* that the caller will set */
 	bool thin, encrypted;
-	bool may_exist;	  /* an equal volume is kept, as the caller has more to do with it */
-	bool for_stream;  /* it gets a book but no key, and sector_size has no default */
-	bool reserves;	  /* a clone is not thin */
-	bool keeps_owner; /* of a clone's parent */
+	bool may_exist;	    /* an equal volume is kept, as the caller has more to do with it */
+	bool may_have_data; /* ... even if it was written */
+	bool for_stream;    /* it gets a book but no key, and sector_size has no default */
+	bool reserves;	    /* a clone is not thin */
+	bool keeps_owner;   /* of a clone's parent */
 	/* For addresses in `nodes`: called once name, parent and key of v are accepted. */
 	int (*register_nodes)(struct cluster *cl, const struct volume_request *r,
 			      const struct meta_volume *v, bool *has_new);

@@ -277,6 +277,12 @@ static int find_node(struct move *m, const char *name, const struct meta_node **
 	return 0;
 }
 
+/* Without an owner, the move is only recorded so far. */
+static int open_and_move(struct move *m)
+{
+	return lock_manual_move(m) ?: step_run(m->r, &m->step);
+}
+
 int volume_move(struct stepper *r, const char *volume, const char *from, const char *to, bool waits)
 {
 	struct meta_volume first;
@@ -291,11 +297,11 @@ int volume_move(struct stepper *r, const char *volume, const char *from, const c
 	err = err ?: class_check_node(r->cl, &m.op.v, m.step.to);
 	err = err ?: owner_find(&m.op.owner, &m.op.v, &m.status);
 	err = err ?: replicas_cancel_unrecorded(&m) ?: begin_move(&m);
+	if (!err && m.nchanges && !m.status)
+		err = waits ? open_and_move(&m) : 1;
 	if (m.has_lock)
 		claim_release(r->cl, &(struct claim){CLAIM_STEP, first.uuid});
-	if (!err && m.nchanges)
-		err = !m.status ? 1 : waits ? finish_move(&m) : 0;
-	if (err == -ERR_STALLED)
+	if (!err && m.nchanges && m.status && waits && (err = finish_move(&m)) == -ERR_STALLED)
 		stall_record(r, &m.step);
 	return move_end(&m, err == -ERESTART ? -XBD_ESTALE : err);
 }

@@ -43,7 +43,7 @@ int step_follow(struct stepper *r, const struct balance_step *s, const char *hol
 /* Clears the recorded failures of volumes that need no step any more. */
 void step_forget_stalls(struct cluster *cl, const struct cluster_view *w, const struct balance *b);
 
-/* Starts or continues a move. It opens no volume: returns 1 if that is left to the next export. */
+/* Starts or continues a move. Unless it waits, it opens no volume: 1 = only the record has it. */
 int volume_move(struct stepper *r, const char *volume, const char *from, const char *to,
 		bool waits);
 /* Records how many replicas the volume should have; the planner does the rest. *old: before. */

@@ -77,18 +77,12 @@ static void choose_class(struct cluster *cl, const struct nodes *nodes, struct r
 }
 
 /* The options for the quorum depend on each other: all are inherited, or none. */
-static void choose_replicas(struct cluster *cl, uint32_t usable, struct restore *r)
+static void choose_replicas(struct restore *r)
 {
 	struct volume_request *q = &r->request;
 
 	if (q->replicas || q->mode || q->witness || q->min_copies)
 		return;
-	if (r->file->replicas > usable && usable >= DEFAULT_REPLICAS) {
-		q->replicas = usable;
-		cluster_note(cl, "volume %s had %u replicas, but has nodes for only %u here",
-			     q->name, r->file->replicas, usable);
-		return;
-	}
 	q->replicas = r->file->replicas;
 	q->min_copies = r->file->min_copies;
 	q->mode = q->min_copies ? "in-sync" : NULL;
@@ -109,7 +103,7 @@ static int plan_placement(struct cluster *cl, struct restore *r)
 	choose_class(cl, &nodes, r);
 	class_copy(class, q->class ?: "");
 	usable = q->nodes ? count_listed(q->nodes) : count_nodes(&nodes, class);
-	choose_replicas(cl, usable, r);
+	choose_replicas(r);
 	replicas = q->replicas ?: DEFAULT_REPLICAS;
 	if (replicas <= usable)
 		return 0;

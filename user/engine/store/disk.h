@@ -14,7 +14,7 @@
 
 enum disk_kind { DISK_READ, DISK_WRITE, DISK_FLUSH, DISK_DISCARD };
 
-#define DISK_FUA 0x01 /* DISK_WRITE: done only once it is on stable storage */
+#define DISK_FUA 0x01 /* DISK_WRITE: done only once it is durable; this may cost a flush */
 
 struct disk_op {
 	uint8_t kind;  /* enum disk_kind */

@@ -25,7 +25,7 @@ struct io_disk;
 #define IO_DISK_COUNTERS(X)                                                                        \
 	X(reads, "reads completed")                                                                \
 	X(writes, "writes completed")                                                              \
-	X(fua, "writes with forced unit access (FUA)")                                             \
+	X(fua, "writes that included a flush")                                                     \
 	X(flushes, "flushes completed")                                                            \
 	X(skipped_flushes, "flushes that were not needed, because the writes were durable")        \
 	X(discards, "discards completed")                                                          \

@@ -10,7 +10,7 @@
 #include "base/queue.h"
 #include "sys/io/discard.h"
 #include "sys/io/disk.h"
-#include "sys/io/disk_commit.h"
+#include "sys/io/disk_flush.h"
 
 #define DISK_BLOCK_MAX 4096u
 #define DISK_AREAS     64u	    /* registered buffers: areas are cut into pieces of 1 GiB */
@@ -18,19 +18,19 @@
 #define DISK_PIECE     (64u << 20)  /* bytes: longest transfer of one SQE */
 #define DISK_EARLY     (128u << 10) /* bytes written that do not wait for the end of the turn */
 #define DISK_SAMPLES   64u
+#define DISK_UNCACHED  "write t" /* how queue/write_cache begins if it is "write through" */
 
 struct disk_req {
 	struct loop_cb cb;
 	struct io_disk *d;
 	struct disk_op *op;
-	uint64_t pos;	 /* bytes of op done */
-	uint32_t len;	 /* bytes asked for in the running transfer */
-	bool bounce;	 /* the running transfer uses the bounce buffer */
-	bool stuck;	 /* the last transfer moved nothing */
-	bool synced;	 /* the running write has RWF_DSYNC */
-	bool skipped;	 /* the running flush was not needed */
-	bool is_sample;	 /* ... counts for disk_cache.choice */
-	uint64_t covers; /* a flush: disk_cache.writes when it started */
+	uint64_t pos;	  /* bytes of op done */
+	uint32_t len;	  /* bytes asked for in the running transfer */
+	bool bounce;	  /* the running transfer uses the bounce buffer */
+	bool stuck;	  /* the last transfer moved nothing */
+	bool is_flushing; /* the op is a flush, or has DISK_FUA and is written */
+	char setting[sizeof(DISK_UNCACHED) - 1]; /* of FLUSH_QUERY */
+	struct flush flush;
 	struct disk_req *next;
 };
 
@@ -47,18 +47,10 @@ struct disk_outage {
 	int halt_error;
 };
 
-/*
- * io_uring gives each flush to a worker thread, even one that the kernel then drops. So on a device
- * without a write cache all writes have RWF_DSYNC, which is free there and stays durable if the
- * cache is switched on. A flush is skipped if no other write has ended since the last real one.
- */
 struct disk_cache {
-	bool is_absent;		     /* as of checked_at; only speed depends on it */
-	struct commit_choice choice; /* with a write cache */
-	uint64_t write_ns;	     /* latency of the last write */
-	uint64_t checked_at;
-	uint64_t writes;     /* ended without RWF_DSYNC, + 1 for those of earlier processes */
-	uint64_t flushed;    /* ... that a flush has covered */
+	struct flush_state flushes;
+	int setting_fd;	     /* queue/write_cache, or negative */
+	uint64_t checked_at; /* when the hints were updated */
 	uint64_t skipped_ns; /* sum of the latencies of skipped flushes */
 };
 
@@ -115,6 +107,9 @@ struct disk_probe {
 /* Open and lock `path`; *fd and *p on success. why: at least 512 bytes. */
 int disk_probe_open(const char *path, bool read_only, int *fd, struct disk_probe *p, char *why,
 		    size_t why_size);
+
+/* Opens /sys/dev/block/MAJOR:MINOR/NAME; or negative errno. */
+int disk_open_attr(dev_t dev, const char *name);
 
 /* A write could give a truncated file its size back, and so hide the loss from the next opening. */
 static inline bool disk_refuses(const struct io_disk *d, const struct disk_op *op)

@@ -81,30 +81,39 @@ static int in_use(struct open_ctx *c, const struct stat *st, bool *looked_at)
 		    "in use: mounted, part of another device, or locked by another process");
 }
 
-/* First line of /sys/dev/block/MAJOR:MINOR/NAME; a partition's queue is its parent's. */
-static int sysfs_attr(dev_t dev, const char *name, char *buf, size_t size)
+/* A partition's queue is its parent's. With O_NONBLOCK, io_uring reads it without a thread. */
+int disk_open_attr(dev_t dev, const char *name)
 {
 	static const char *const dirs[] = {"", "../"};
 
 	for (unsigned i = 0; i < 2; i++) {
 		char path[128];
-		ssize_t n;
 		int fd;
 
 		snprintf(path, sizeof(path), "/sys/dev/block/%u:%u/%s%s", major(dev), minor(dev),
 			 dirs[i], name);
-		fd = open(path, O_RDONLY | O_CLOEXEC);
-		if (fd < 0)
-			continue;
-		n = read(fd, buf, size - 1);
-		close(fd);
-		if (n <= 0)
-			continue;
-		buf[n] = '\0';
-		buf[strcspn(buf, "\n")] = '\0';
-		return 0;
+		fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+		if (fd >= 0)
+			return fd;
 	}
 	return -ENOENT;
+}
+
+/* Its first line. */
+static int sysfs_attr(dev_t dev, const char *name, char *buf, size_t size)
+{
+	int fd = disk_open_attr(dev, name);
+	ssize_t n;
+
+	if (fd < 0)
+		return fd;
+	n = read(fd, buf, size - 1);
+	close(fd);
+	if (n <= 0)
+		return -ENOENT;
+	buf[n] = '\0';
+	buf[strcspn(buf, "\n")] = '\0';
+	return 0;
 }
 
 /* 0 = not known. */
@@ -175,8 +184,7 @@ static int probe_block_device(struct open_ctx *c, int fd, dev_t dev)
 		return FAIL(c, -errno, "cannot read the device's size: %s", strerror(errno));
 	p->block_size = (uint32_t)ssz;
 	p->mem_align = p->block_size;
-	/* A write cache can be enabled at any time, so the store always flushes: see struct
-	 * disk_cache. */
+	/* A write cache can be enabled at any time, so the store always flushes. */
 	p->volatile_cache = true;
 	p->discard = number_attr(dev, "queue/discard_max_bytes") > 0;
 	p->rotational = number_attr(dev, "queue/rotational");

@@ -4,5 +4,5 @@ foreach name : ['loop', 'call', 'sleep', 'daemon', 'disk', 'disk_cache', 'file',
         executable('test_io_' + name, 'test_' + name + '.c', dependencies: [io, dep_cmocka, dependency('threads')]),
         suite: 'unit')
 endforeach
-test('io-disk-commit', executable('test_io_disk_commit', 'test_disk_commit.c', include_directories: inc,
-    dependencies: dep_cmocka), suite: 'unit')
+test('io-disk-flush', executable('test_io_disk_flush', 'test_disk_flush.c', include_directories: inc,
+    dependencies: [base, dep_cmocka]), suite: 'unit')

@@ -85,10 +85,9 @@ static void note_flushes(const char *device, char *result)
 	free(w);
 }
 
-static void flushes_are_skipped_only_after_durable_writes(void **state)
+static void flushes_are_skipped_only_while_there_is_no_cache(void **state)
 {
-	char name[32], opened[] = "??", unnoticed[] = "?", noticed[] = "??", disabled[] = "???";
-	char preferred[] = "??";
+	char name[32], opened[] = "??", enabled[] = "??", disabled[] = "??";
 	int held, err;
 
 	io_disk_close(disk);
@@ -107,31 +106,62 @@ static void flushes_are_skipped_only_after_durable_writes(void **state)
 	assert_true(set_write_cache(name, "write back"));
 	close(held);
 	assert_int_equal(err, 0);
-	assert_string_equal(opened, "-s"); /* an earlier process may have left writes */
+	assert_string_equal(opened, "ss");
 
 	disk->cache.checked_at = loop_now(&loop);
-	note_flushes(name, unnoticed);
-	assert_true(strchr("bf", unnoticed[0])); /* b, unless the test stalled for a second */
-	disk->cache.checked_at -= NS_S;
-	note_flushes(name, noticed);
-	assert_string_equal(noticed, "bf"); /* the first write still had RWF_DSYNC */
-	disk->cache.choice = (struct commit_choice){.prefers_sync = true};
-	note_flushes(name, preferred);
-	assert_string_equal(preferred, "bb");
-	disk->cache.choice = (struct commit_choice){0};
+	note_flushes(name, enabled);
+	assert_string_equal(enabled, "ff");
 
 	assert_true(set_write_cache(name, "write through"));
 	disk->cache.checked_at = loop_now(&loop) - NS_S;
 	note_flushes(name, disabled);
 	assert_true(set_write_cache(name, "write back"));
-	assert_string_equal(disabled, "-ss"); /* the first write had no RWF_DSYNC */
+	assert_string_equal(disabled, "ss");
+}
+
+static struct io_uring_sqe *last_request(void)
+{
+	return &loop.ring.sq.sqes[(loop.ring.sq.sqe_tail - 1) & loop.ring.sq.ring_mask];
+}
+
+/* A loop device turns FUA into a flush, so only the requests show the difference. */
+static void expect_write_and_flush(void)
+{
+	struct op o = {.op = {.kind = DISK_WRITE,
+			      .flags = DISK_FUA,
+			      .len = 4096,
+			      .buf = buffer(4096, 1),
+			      .done = on_done}};
+
+	disk_submit(io_disk_get(disk), &o.op);
+	assert_int_equal(last_request()->opcode, IORING_OP_WRITE);
+	assert_int_equal(last_request()->rw_flags, 0);
+	while (!o.done)
+		assert_int_equal(loop_turn(&loop, true), 0);
+	assert_int_equal(last_request()->opcode, IORING_OP_FSYNC);
+	assert_int_equal(o.op.res, 0);
+	free(o.op.buf);
+}
+
+static void a_durable_write_is_followed_by_a_flush(void **state)
+{
+	char name[32];
+
+	if (!disk->info.memory)
+		expect_write_and_flush();
+	io_disk_close(disk);
+	disk = NULL;
+	if (!make_device(name, sizeof(name)) || !set_write_cache(name, "write back"))
+		skip();
+	expect_write_and_flush();
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		T(a_device_opened_without_a_write_cache_is_flushed),
-		T(flushes_are_skipped_only_after_durable_writes),
+		T(flushes_are_skipped_only_while_there_is_no_cache),
+		T(a_durable_write_is_followed_by_a_flush),
 	};
 
 	dir = getenv("TMPDIR") ?: "/var/tmp";

@@ -113,7 +113,10 @@ void loop_timer_cancel(struct loop *l, struct loop_timer *t);
 void loop_hook_add(struct loop *l, struct loop_hook *h);
 void loop_hook_remove(struct loop *l, struct loop_hook *h);
 
-/* Register a file descriptor with the ring: its index for IOSQE_FIXED_FILE, or negative errno. */
+/*
+ * Register a file descriptor with the ring: its index for IOSQE_FIXED_FILE, or negative errno.
+ * Not on a loop with volumes: a hung direct read keeps the ring's files open after the process.
+ */
 #define LOOP_FILES 16u
 int loop_file_add(struct loop *l, int fd);
 void loop_file_remove(struct loop *l, int index);

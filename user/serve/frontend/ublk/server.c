@@ -37,8 +37,7 @@ static void send_command(struct ublk_tag *t, uint32_t op, int result)
 	struct io_uring_sqe *sqe = loop_sqe(s->loop, &t->cb);
 
 	sqe->opcode = IORING_OP_URING_CMD;
-	sqe->fd = s->file < 0 ? s->fd : s->file;
-	sqe->flags = s->file < 0 ? 0 : IOSQE_FIXED_FILE;
+	sqe->fd = s->fd;
 	sqe->cmd_op = op;
 	memcpy((char *)sqe + offsetof(struct io_uring_sqe, cmd), &cmd, sizeof(cmd));
 }
@@ -111,10 +110,9 @@ static void release_device(struct ublk_server *s)
 			munmap(s->descs[q], desc_bytes(UBLK_DEPTH));
 		s->descs[q] = MAP_FAILED;
 	}
-	loop_file_remove(s->loop, s->file);
 	if (s->fd >= 0)
 		close(s->fd);
-	s->fd = s->file = -1;
+	s->fd = -1;
 }
 
 static void detach(struct ublk_server *s)
@@ -159,7 +157,6 @@ static int open_device(struct ublk_server *s, int fd)
 {
 	for (unsigned q = 0; q < s->queues; q++)
 		s->descs[q] = MAP_FAILED;
-	s->file = -1;
 	s->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
 	s->buffers = mmap(NULL, buffer_bytes(s), PROT_READ | PROT_WRITE,
 			  MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -168,7 +165,6 @@ static int open_device(struct ublk_server *s, int fd)
 	/* Writeback to this device must not depend on swap, or on huge pages. */
 	(void)madvise(s->buffers, buffer_bytes(s), MADV_NOHUGEPAGE);
 	(void)mlock2(s->buffers, buffer_bytes(s), MLOCK_ONFAULT);
-	s->file = loop_file_add(s->loop, s->fd);
 	return 0;
 }
 

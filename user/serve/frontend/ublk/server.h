@@ -37,7 +37,7 @@ struct ublk_server {
 	bool attached, aborted, stopping;
 	bool is_orphan;	       /* closed in a process that continues */
 	struct list_node link; /* once it is closed */
-	int fd, file;	       /* file: as registered with the ring; negative = it is not */
+	int fd;		       /* not registered with the ring: see loop_file_add() */
 	unsigned queues, live_tags;
 	uint8_t *buffers;
 	void *descs[UBLK_QUEUES_MAX];

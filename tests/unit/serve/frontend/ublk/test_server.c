@@ -66,6 +66,7 @@ static void a_device_that_outlives_its_volume_fails_until_it_is_removed(void **s
 	assert_int_equal(memory_attach(&memory, &blk, (struct blk_config){0}), 0);
 	s = ublk_server_new(&loop, &task, &blk, NULL);
 	assert_int_equal(ublk_server_attach(s, device, 1), 0);
+	assert_int_equal(loop.file_used, 0); /* a hung direct read would keep the device open */
 	fd = s->fd;
 
 	deliver_write(s, device, 0);

@@ -270,6 +270,20 @@ static void move_block(struct sim *s, struct host *node, const struct xbd_send *
 	host_touch(node);
 }
 
+static void pass_answer(struct host *h, const struct flight *f, const struct xbd_send *data)
+{
+	struct co_counters before, after;
+
+	co_counters(h->co, &before);
+	co_receive_direct(h->co, host_now(h), f->node, &f->read.request, data);
+	co_counters(h->co, &after);
+	if (data && data->count == 1 && after.indirect_reads > before.indirect_reads &&
+	    after.bad_direct_reads - before.bad_direct_reads !=
+		    (crc32c_block(data->shard, data->block, data->vers[0], data->body) !=
+		     data->crc[0]))
+		sim_fail(h->sim, "direct reads with a wrong checksum are miscounted");
+}
+
 void directs_event(struct sim *s, const struct event *ev)
 {
 	struct host *h = &s->host[ev->host];
@@ -293,7 +307,7 @@ void directs_event(struct sim *s, const struct event *ev)
 			move_block(s, &s->host[f->node], data);
 		}
 		s->total.direct += data != NULL;
-		co_receive_direct(h->co, host_now(h), f->node, &f->read.request, data);
+		pass_answer(h, f, data);
 		host_touch(h);
 	}
 	u->in_flight--;

@@ -223,6 +223,7 @@ struct co_config {
 	X(hedged_reads, "reads that moved to another replica because the reply was late")          \
 	X(direct_reads, "requests for data that were read from a local disk without its node")     \
 	X(indirect_reads, "requests for data that were sent to a local node")                      \
+	X(bad_direct_reads, "direct reads with a wrong checksum, which the node then answered")    \
 	X(read_probes, "extra reads that measure the latency of a replica")                        \
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \
 	X(compared_regions, "regions whose replicas the scrub has compared")                       \

@@ -114,8 +114,11 @@ bool co_answer_take_direct(struct co_op *op, const struct xbd_send *data)
 						 thirds);
 
 		frag_set_forget(&op->read.arrived, idx);
-		if (GUARD(DIRECT_CHECKSUM, crc != data->crc[i]) ||
-		    take_block(op, idx, block, data->vers[i]) != READ_TAKEN)
+		if (GUARD(DIRECT_CHECKSUM, crc != data->crc[i])) {
+			op->sh->co->n.bad_direct_reads++;
+			return false;
+		}
+		if (take_block(op, idx, block, data->vers[i]) != READ_TAKEN)
 			return false;
 	}
 	return true;

@@ -16,6 +16,12 @@ enum disk_kind { DISK_READ, DISK_WRITE, DISK_FLUSH, DISK_DISCARD };
 
 #define DISK_FUA 0x01 /* DISK_WRITE: done only once it is durable; this may cost a flush */
 
+/* Why a block device is of no use. Linux shows both causes alike. */
+#define DISK_NO_CAPACITY                                                                           \
+	"has a size of 0: the device has failed or is detached, or it is an NVMe namespace with "  \
+	"metadata in its sectors, such as 4096+64; \"nvme format --lbaf\" erases a namespace "     \
+	"and selects a format without metadata"
+
 struct disk_op {
 	uint8_t kind;  /* enum disk_kind */
 	uint8_t flags; /* DISK_FUA */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "engine/store/disk.h"
 #include "sys/config/text.h"
 #include "sys/config/uuid.h"
 #include "ops/host/content.h"
@@ -150,6 +151,8 @@ static int prepare_disk(int fd, unsigned parts, bool overwrites, uint64_t *part_
 				content_advise(found));
 	if (!found && ioctl(fd, BLKGETSIZE64, &bytes))
 		found = -errno;
+	if (!found && !bytes)
+		return text_why(why, why_size, -XBD_ETOOSMALL, "it " DISK_NO_CAPACITY);
 	*part_mib = bytes > 2 * MIB ? (bytes / MIB - 2) / parts : 0; /* a table at each end */
 	if (!found && *part_mib < PART_MIN_MIB)
 		return text_why(why, why_size, -XBD_ETOOSMALL,

@@ -14,6 +14,7 @@
 #include "base/guard.h"
 #include "control/meta/http.h"
 #include "control/query/daemons.h"
+#include "engine/store/disk.h"
 #include "sys/io/clock.h"
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
@@ -95,6 +96,7 @@ static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
 	off_t size = lseek(fd, 0, SEEK_END);
 	struct content_label label;
 	struct divided parts;
+	struct stat st;
 	char what[80];
 	int found = content_find(fd, what, sizeof(what)), exclusive;
 
@@ -121,6 +123,8 @@ static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
 				 path, what);
 	if (content_is_unfinished(path, n->file_size))
 		size = (off_t)n->file_size;
+	if (!size && !fstat(fd, &st) && S_ISBLK(st.st_mode))
+		return site_fail(s, -XBD_ETOOSMALL, "%s " DISK_NO_CAPACITY, path);
 	if (size < DISK_MIN)
 		return site_fail(s, -XBD_ETOOSMALL, "%s is too small: a store needs at least %s",
 				 path, SIZE_TEXT(DISK_MIN));

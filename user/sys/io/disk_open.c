@@ -263,6 +263,8 @@ static int check_geometry(struct open_ctx *c)
 			    "logical block size %u is not supported (must be 512 to 4096)",
 			    p->block_size);
 	p->size -= p->size % p->block_size;
+	if (!p->size && p->block_device)
+		return FAIL(c, -XBD_ETOOSMALL, DISK_NO_CAPACITY);
 	if (!p->size)
 		return FAIL(c, -XBD_ETOOSMALL, "is empty: set the file's size first");
 	return 0;

@@ -32,6 +32,7 @@ system_tests = [
     ['full', 1600, ['alone', 'packages'], 'nvme_clients_outlive_faults_6.1',
         'nvme_clients_outlive_faults', ['6.1', 'timer_spares_disks', nvme_steps, 'device']],
     ['default', 300, [], 'direct_reads_outlive_their_node'],
+    ['default', 120, [], 'large_direct_reads_fit_the_disk'],
     ['full', 900, ['alone', 'packages'], 'busy_nvme_clients_spread_over_workers',
         'nvme_clients_outlive_faults', ['6.12', 'busy']],
     ['full', 1000, ['alone', 'packages'], 'busy_devices_spread_over_workers_6.12', 'busy_devices_spread_over_workers', ['6.12']],

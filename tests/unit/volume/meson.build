@@ -13,3 +13,7 @@ test('volume-handover',
         dependencies: [block, io, dep_cmocka]),
     suite: 'unit')
 test('volume-hub', executable('test_volume_hub', 'test_hub.c', dependencies: [open_volume, dep_cmocka]), suite: 'unit')
+test('volume-local-disk',
+    executable('test_volume_local_disk', 'test_local_disk.c', meson.project_source_root() / 'user/volume/local_disk.c',
+        direct_src, dependencies: [io, dep_cmocka, dependency('threads')]),
+    suite: 'unit')

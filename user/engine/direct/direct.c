@@ -114,6 +114,17 @@ bool direct_begin(struct direct_store *s, uint64_t now_ns, const struct xbd_send
 	return false;
 }
 
+uint32_t direct_fit(const struct direct_store *s, uint64_t offset, uint32_t bytes)
+{
+	const struct disk_limits *l = &s->tables.head->limits;
+	const uint32_t boundary = LOAD(l->boundary);
+
+	XBD_ASSERT(bytes);
+	if (boundary)
+		bytes = (uint32_t)min_u64(bytes, boundary - (offset + LOAD(l->phase)) % boundary);
+	return (uint32_t)min_u64(bytes, LOAD(l->bytes) ?: bytes);
+}
+
 static bool is_unchanged(const struct direct_store *s, const struct direct_read *r)
 {
 	__atomic_thread_fence(__ATOMIC_ACQUIRE); /* the entries and the data were read before */

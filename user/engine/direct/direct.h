@@ -51,6 +51,9 @@ bool direct_is_paused(const struct direct_store *s);
 /* False: the node has to answer. */
 bool direct_begin(struct direct_store *s, uint64_t now_ns, const struct xbd_send *request,
 		  struct direct_read *r);
+/* How many of a run's remaining bytes one request may read. One that the kernel must split fails.
+ */
+uint32_t direct_fit(const struct direct_store *s, uint64_t offset, uint32_t bytes);
 /*
  * All runs have been read into `blocks`; err: 0, or the first negative errno. Returns the DATA that
  * the node would have sent, which is in *out, or NULL if the node has to answer.

@@ -37,6 +37,12 @@ struct disk_op {
 	uint64_t turn_ns; /* the driver's: its clock when the op was submitted; 0 = it has none */
 };
 
+/* The kernel splits a read that exceeds these. 0 = there is no such limit. */
+struct disk_limits {
+	uint32_t bytes;
+	uint32_t boundary, phase; /* no read crosses a multiple of the first, less the second */
+};
+
 struct disk {
 	void (*submit)(struct disk *disk, struct disk_op *op);
 	uint64_t size;		/* bytes */

@@ -12,6 +12,7 @@
 #ifndef XBD_STORE_SHARED_H
 #define XBD_STORE_SHARED_H
 
+#include "engine/store/disk.h"
 #include "engine/store/table/entry.h"
 
 #define SHARED_LAYOUT	   2u /* raised by any change of these structs or of their meaning */
@@ -32,6 +33,7 @@ struct shared_head {
 	uint64_t seed;	/* of the tags */
 	bool is_long;	/* as fmt_is_long() */
 	bool is_paused; /* the node limits a volume's share of the disk, and must see all reads */
+	struct disk_limits limits; /* the node keeps them current */
 };
 
 struct shared_frame {

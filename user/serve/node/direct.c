@@ -45,11 +45,8 @@ static void unmap_tables(void *ctx)
 
 void node_share_tables(struct node_daemon *d, const char *path)
 {
-	struct io_disk_info disk;
-
-	io_disk_info(d->disk, &disk);
 	/* Seeks cost far more than the node does, and it orders them among the volumes. */
-	if (disk.direct && !disk.memory && !d->conf->node.witness && !io_disk_is_hard_disk(path))
+	if (io_disk_honors_nowait(d->disk) && !d->conf->node.witness && !io_disk_is_hard_disk(path))
 		store_share_tables(d->store, map_tables, unmap_tables, &d->direct);
 }
 
@@ -67,6 +64,24 @@ static bool hold_tables(struct shared_head *head)
 		return is_held;
 	pthread_mutex_unlock(lock);
 	return false;
+}
+
+void node_update_offer(struct node_daemon *d)
+{
+	struct node_direct *o = &d->direct;
+	const bool is_paused = replica_limits_volumes(d->replica);
+	struct disk_limits l;
+
+	if (o->head->is_paused != is_paused)
+		__atomic_store_n(&o->head->is_paused, is_paused, __ATOMIC_RELAXED);
+	if (node_now(d) < o->limits_due_ns)
+		return;
+	/* The exports cannot read them: sysfs may wait for a hung disk. */
+	l = io_disk_read_limits(d->disk);
+	o->limits_due_ns = node_now(d) + NS_S;
+	__atomic_store_n(&o->head->limits.bytes, l.bytes, __ATOMIC_RELAXED);
+	__atomic_store_n(&o->head->limits.boundary, l.boundary, __ATOMIC_RELAXED);
+	__atomic_store_n(&o->head->limits.phase, l.phase, __ATOMIC_RELAXED);
 }
 
 void node_offer_reads(struct node_daemon *d)

@@ -40,6 +40,7 @@ struct node_direct {
 	int memory_fd;
 	struct shared_head *head; /* while this process holds its lock */
 	struct direct_offer *offer;
+	uint64_t limits_due_ns; /* when the limits of the disk are read again */
 };
 
 struct node_daemon {
@@ -101,6 +102,8 @@ int node_start_replica(struct node_daemon *d);
 void node_share_tables(struct node_daemon *d, const char *path);
 void node_offer_reads(struct node_daemon *d);
 void node_withdraw_reads(struct node_daemon *d);
+/* In each turn while there is an offer. */
+void node_update_offer(struct node_daemon *d);
 /* With the memory of its tables. */
 void node_free_store(struct node_daemon *d);
 

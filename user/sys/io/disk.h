@@ -68,6 +68,10 @@ int io_disk_open(struct io_disk **out, struct loop *l, const char *path, const c
 int io_disk_open_read(struct io_disk **out, struct loop *l, const char *path, const char **why);
 /* A descriptor for reading, without the locks that a duplicate would keep; or negative errno. */
 int io_disk_open_again(const struct io_disk *d);
+/* Does a read with RWF_NOWAIT never sleep, even if the disk hangs? */
+bool io_disk_honors_nowait(const struct io_disk *d);
+/* Of a block device. They can change at any time. */
+struct disk_limits io_disk_read_limits(const struct io_disk *d);
 /*
  * Memory that most requests use; at most 16 areas, once, early. Best effort: 0
  * if all of it is registered, else negative errno, and everything works as well without.

@@ -111,6 +111,9 @@ int disk_probe_open(const char *path, bool read_only, int *fd, struct disk_probe
 /* Opens /sys/dev/block/MAJOR:MINOR/NAME; or negative errno. */
 int disk_open_attr(dev_t dev, const char *name);
 
+/* `name` is the kernel's, of a disk or a partition. */
+bool disk_name_honors_nowait(const char *name);
+
 /* A write could give a truncated file its size back, and so hide the loss from the next opening. */
 static inline bool disk_refuses(const struct io_disk *d, const struct disk_op *op)
 {

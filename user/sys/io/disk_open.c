@@ -2,6 +2,7 @@
 /* Opening a file or block device as a disk: what it is, how it must be talked to. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <linux/major.h>
@@ -146,6 +147,48 @@ int io_disk_open_again(const struct io_disk *d)
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", d->fd);
 	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
+}
+
+/*
+ * Nothing reports it, and accepting the flag proves nothing: file systems and md sleep for a tag of
+ * the disk below, device mapper can be moved onto md while it is open, and nbd sleeps on its
+ * socket. These drivers only queue a request.
+ */
+bool disk_name_honors_nowait(const char *name)
+{
+	static const char *const drivers[] = {"nvme", "sd", "vd", "xvd", "loop", "ublkb"};
+
+	for (size_t i = 0; i < sizeof(drivers) / sizeof(*drivers); i++)
+		if (!strncmp(name, drivers[i], strlen(drivers[i])))
+			return true;
+	return false;
+}
+
+bool io_disk_honors_nowait(const struct io_disk *d)
+{
+	const dev_t dev = d->info.id.device;
+	char link[64], path[PATH_MAX];
+
+	snprintf(link, sizeof(link), "/sys/dev/block/%u:%u", major(dev), minor(dev));
+	return d->info.block_device && d->info.direct && realpath(link, path) &&
+	       disk_name_honors_nowait(strrchr(path, '/') + 1);
+}
+
+struct disk_limits io_disk_read_limits(const struct io_disk *d)
+{
+	const dev_t dev = d->info.id.device;
+	const uint64_t bytes = min_u64(number_attr(dev, "queue/max_sectors_kb") << 10,
+				       number_attr(dev, "queue/max_segments") * DISK_BLOCK_MAX);
+	const uint64_t boundary = number_attr(dev, "queue/chunk_sectors") * 512;
+	struct disk_limits l = {.bytes = (uint32_t)min_u64(bytes, DISK_PIECE)};
+
+	XBD_ASSERT(d->info.block_device);
+	l.bytes -= l.bytes % DISK_BLOCK_MAX;
+	if (boundary && boundary <= UINT32_MAX) {
+		l.boundary = (uint32_t)boundary;
+		l.phase = (uint32_t)(number_attr(dev, "start") * 512 % boundary);
+	}
+	return l;
 }
 
 bool io_disk_has_write_cache(const struct io_disk *d)

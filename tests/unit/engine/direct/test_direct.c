@@ -308,6 +308,18 @@ static void errors_pause_direct_reads_for_ever_longer(void **state)
 	assert_true(get(0, 1));
 }
 
+static void requests_keep_to_the_limits_of_the_disk(void **state)
+{
+	assert_int_equal(direct_fit(&store, 4096, 128 << 10), 128 << 10);
+	head->limits.bytes = 64 << 10;
+	assert_int_equal(direct_fit(&store, 4096, 128 << 10), 64 << 10);
+	assert_int_equal(direct_fit(&store, 4096, 8192), 8192);
+	head->limits.boundary = 128 << 10;
+	head->limits.phase = 8192;
+	assert_int_equal(direct_fit(&store, 116 << 10, 128 << 10), 4096);
+	assert_int_equal(direct_fit(&store, 120 << 10, 128 << 10), 64 << 10);
+}
+
 static void foreign_memory_is_refused(void **state)
 {
 	const struct xbd_uuid other = {{9, 9}};
@@ -378,6 +390,7 @@ int main(void)
 		TEST(only_a_living_node_admits_and_only_its_epoch_and_slot),
 		TEST(the_node_sees_samples_and_all_reads_of_an_overloaded_disk),
 		TEST(errors_pause_direct_reads_for_ever_longer),
+		TEST(requests_keep_to_the_limits_of_the_disk),
 		TEST(foreign_memory_is_refused),
 		TEST(a_wrong_index_finds_nothing),
 		TEST(a_full_bucket_gives_up_one_page),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The disk driver over files: transfers, alignment, flags, discards, and what it refuses. */
 #include "disk_rig.h"
+#include "sys/io/disk_impl.h"
 
 static void data_written_is_read_back(void **state)
 {
@@ -262,6 +263,42 @@ static void what_is_no_disk_is_refused_with_a_reason(void **state)
 	expect_refusal(path, -XBD_ETOOSMALL, "is empty");
 }
 
+static void a_device_without_capacity_is_not_taken_for_a_file(void **state)
+{
+	char name[32];
+	int held;
+
+	io_disk_close(disk);
+	disk = NULL;
+	if (!make_device(name, sizeof(name)))
+		skip();
+	held = open(name, O_RDWR | O_CLOEXEC);
+	io_disk_close(disk);
+	disk = NULL;
+	assert_int_equal(truncate(path, 0), 0);
+	assert_int_equal(ioctl(held, LOOP_SET_CAPACITY), 0);
+	expect_refusal(name, -XBD_ETOOSMALL, "nvme format");
+	close(held);
+}
+
+static void only_plain_devices_are_read_without_waiting(void **state)
+{
+	static const char *const plain[] = {"nvme0n1p2", "sdab1", "vda", "loop7p1"};
+	static const char *const others[] = {"md127p1", "dm-3", "nbd0", "zd16", "bcache0", "drbd1"};
+	char name[32];
+
+	for (size_t i = 0; i < sizeof(plain) / sizeof(*plain); i++)
+		assert_true(disk_name_honors_nowait(plain[i]));
+	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+		assert_false(disk_name_honors_nowait(others[i]));
+	assert_false(io_disk_honors_nowait(disk));
+	io_disk_close(disk);
+	disk = NULL;
+	if (!make_device(name, sizeof(name)))
+		skip();
+	assert_true(io_disk_honors_nowait(disk));
+}
+
 static void geometry_is_told(void **state)
 {
 	struct disk *d = io_disk_get(disk);
@@ -310,6 +347,8 @@ static int run_in(const char *where)
 		T(a_disk_that_is_open_is_in_use),
 		T(a_disk_that_is_looked_at_is_waited_for),
 		T(what_is_no_disk_is_refused_with_a_reason),
+		T(a_device_without_capacity_is_not_taken_for_a_file),
+		T(only_plain_devices_are_read_without_waiting),
 		T(geometry_is_told),
 		T(operations_that_end_in_their_own_turn_have_a_latency),
 	};

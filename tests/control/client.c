@@ -21,7 +21,7 @@ struct client {
 	struct iovec iov;
 	bool is_open, is_busy, is_draining;
 	unsigned step; /* in the round: a read of each block, then a write */
-	uint64_t begin;
+	uint64_t begin, served_at;
 	struct model_write *write;
 	uint64_t data[WORDS];
 };
@@ -75,6 +75,27 @@ bool client_is_excused(const struct command *c)
 	return c->volume->is_deleted;
 }
 
+/* Only --force, or a later user, ends the claim of a client that is cut off with its host. */
+void client_check_unused(const struct command *c)
+{
+	if (!(c->licence & MAY_FENCE) || strstr(c->line, "--force") || sim.restored_at ||
+	    strstr(c->process->output[0].bytes ?: "", "\"repeated\": true"))
+		return;
+	for (const struct client *k = connected; k; k = k->next) {
+		const struct command *user = k->command;
+		bool is_last = user->volume == c->volume && !user->snapshot && is_running(user) &&
+			       !user->was_stopped && k->served_at && k->served_at < c->span.begin;
+
+		FOR_COMMANDS (other)
+			is_last &= other == c || other == user || other->volume != c->volume ||
+				   !(other->licence & MAY_FENCE) ||
+				   other->span.end < user->span.begin;
+		if (is_last)
+			violation("used-volume", "xbd %s has succeeded beside xbd %s", c->line,
+				  user->line);
+	}
+}
+
 static void check_read(const struct client *k, unsigned block)
 {
 	const struct command *c = k->command;
@@ -106,6 +127,7 @@ static void complete(struct blk_request *request)
 	unsigned block = k->step++ % BLOCKS;
 
 	k->is_busy = false;
+	k->served_at = k->served_at ?: request->result ? 0 : world.now;
 	trace("client: %s block %u, value %lu: result %d", k->write ? "write" : "read", block,
 	      k->data[0], request->result);
 	if (request->result) {
@@ -158,10 +180,26 @@ static bool has_work(const void *state)
 	       k->command->rounds_done < k->command->rounds_wanted;
 }
 
+static void disconnect(void *state)
+{
+	struct client *k = state, **at = &connected;
+
+	if (!k->is_open)
+		return;
+	blk_channel_close(&k->channel);
+	while (*at != k)
+		at = &(*at)->next;
+	*at = k->next;
+	k->is_open = false;
+}
+
 static void run(void *state)
 {
 	struct client *k = state;
 
+	/* It leaves just before its export is stopped, unless it waits for a request. */
+	if (k->command && k->command->was_stopped && !k->command->keeps_client && !k->is_busy)
+		disconnect(k);
 	while (has_work(k)) {
 		unsigned block = k->step % BLOCKS;
 		bool writes = k->step >= BLOCKS;
@@ -213,18 +251,6 @@ static bool drain(void *state)
 	return !k->is_busy;
 }
 
-static void destroy(void *state)
-{
-	struct client *k = state, **at = &connected;
-
-	if (!k->is_open)
-		return;
-	blk_channel_close(&k->channel);
-	while (*at != k)
-		at = &(*at)->next;
-	*at = k->next;
-}
-
 static unsigned count_clients(const void *state)
 {
 	return ((const struct client *)state)->is_open;
@@ -252,7 +278,7 @@ REPLACE_DATA(ublk_frontend) = {.state_bytes = sizeof(struct client),
 			       .has_work = has_work,
 			       .drain = drain,
 			       .pause = pause_nothing,
-			       .destroy = destroy,
+			       .destroy = disconnect,
 			       .count_clients = count_clients,
 			       .get_stats = get_stats,
 			       .add_status = add_nothing,

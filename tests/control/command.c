@@ -36,11 +36,21 @@ const char *command_code(const struct command *c)
 	return json_string_value(json_object_get(json_object_get(o, "error"), "code")) ?: "";
 }
 
+struct command *command_force_if_unclosed(struct command *c)
+{
+	if (strcmp(command_code(c), "OWNER_SILENT") || !strstr(command_errors(c), "add --force"))
+		return c;
+	count_event("forced");
+	c = command_start(c->process->machine, format("%s --force", c->line));
+	command_await(c);
+	return c;
+}
+
 /* These errors promise that the command has no effect, now or later. */
 static bool was_refused(const struct command *c)
 {
-	static const char *const codes[] = {"HAS_SNAPSHOTS", "IN_USE", "IN_USE_HERE", "LOCKED",
-					    "NOT_FOUND"};
+	static const char *const codes[] = {"HAS_SNAPSHOTS", "IN_USE",	  "IN_USE_HERE",
+					    "LOCKED",	     "NOT_FOUND", "OWNER_SILENT"};
 	const char *code = command_code(c);
 
 	for (unsigned i = 0; i < COUNT(codes); i++)
@@ -67,6 +77,7 @@ static void handle_exit(struct process *p)
 	if (p->result)
 		return;
 	count_coverage(c->action);
+	client_check_unused(c);
 	if (c->write)
 		c->write->span.end = world.now;
 	if (c->on_success)

@@ -249,8 +249,8 @@ static const char *delete_volumes(unsigned round)
 				format("%s%s", r.name, forces && is_hidden(&r) ? " --force" : "");
 	while (n) {
 		unsigned i = random_below(n);
-		struct command *c =
-			command_run(format("volume delete %s --with-snapshots", names[i]));
+		struct command *c = command_force_if_unclosed(
+			command_run(format("volume delete %s --with-snapshots", names[i])));
 
 		names[i] = names[--n];
 		if (!has_succeeded(c)) {

@@ -33,6 +33,9 @@ static void run(void *state)
 	static const struct blk_channel_ops ops = {complete};
 	struct port *p = port_of(state);
 
+	/* It leaves just before its export is stopped. */
+	if (p && p->export->was_stopped && !p->export->keeps_client && !p->is_queued)
+		p->is_wanted = false;
 	if (!has_work(state))
 		return;
 	if (p->is_queued) {

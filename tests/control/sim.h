@@ -121,6 +121,7 @@ struct command {
 	enum feature action; /* FEATURE_COUNT = none */
 	unsigned licence;
 	bool is_daemon, was_stopped;
+	bool keeps_client; /* when its export is stopped */
 	void (*on_success)(struct command *c);
 	struct model_volume *volume;
 	struct model_snapshot *snapshot;
@@ -196,6 +197,8 @@ json_t *command_json(const struct command *c);
 const char *command_errors(const struct command *c);
 /* Of its error; "" = none. */
 const char *command_code(const struct command *c);
+/* c has ended. Follows its advice if a dead host has left the volume unclosed. */
+struct command *command_force_if_unclosed(struct command *c);
 
 /* client.c. snapshot: NULL = the volume itself. */
 struct command *client_start(unsigned host, struct model_volume *v, struct model_snapshot *snapshot,
@@ -205,6 +208,8 @@ void client_add_round(struct command *c);
 bool client_await(struct command *c, uint64_t ns);
 /* Whether a user did something that may end or block the client's I/O. */
 bool client_is_excused(const struct command *c);
+/* c has succeeded. */
+void client_check_unused(const struct command *c);
 
 /* model.c */
 struct model_volume *model_add_volume(const char *name, const struct model_snapshot *source);

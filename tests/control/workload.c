@@ -148,8 +148,9 @@ static struct command *do_rename(void)
 		    (c->action == DO_rename || c->licence & MAY_CREATE))
 			return NULL;
 	v->new_name = v->new_name ?: pick_name();
-	return start(v, 0, confirm_rename,
-		     format("volume rename %s %s", model_name(v), v->new_name));
+	return start(
+		v, 0, confirm_rename,
+		format("volume rename %s %s%s", model_name(v), v->new_name, maybe(15, " --force")));
 }
 
 static void confirm_size(struct command *c)
@@ -273,7 +274,7 @@ static struct command *do_rollback(void)
 	if (!s)
 		return NULL;
 	c = start(s->volume, MAY_FENCE, NULL,
-		  format("snapshot rollback %s", model_snapshot_name(s)));
+		  format("snapshot rollback %s%s", model_snapshot_name(s), maybe(15, " --force")));
 	c->write = model_add_write(s->volume, s);
 	return c;
 }
@@ -319,7 +320,7 @@ static struct command *do_stream(void)
 		v->received = model_add_snapshot(v, s->name);
 	v->received->sent = s;
 	c = start(v, MAY_CREATE | MAY_FENCE, confirm_snapshot,
-		  format("receive %s --thin " SHARDS, model_name(v)));
+		  format("receive %s%s --thin " SHARDS, model_name(v), maybe(15, " --force")));
 	c->snapshot = v->received;
 	/* A repeated stream may change nothing. */
 	if (v->writes->source != s)

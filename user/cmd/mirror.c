@@ -167,8 +167,9 @@ int cmd_mirror_sync(struct cli *c)
 				      NULL);
 }
 
-static int change_roles(struct cli *c, enum batch_verb verb, bool force)
+static int change_roles(struct cli *c, enum batch_verb verb)
 {
+	const bool force = cmd_opt(&c->line, "force");
 	const char *site = cmd_opt(&c->line, "site");
 
 	process_catch_stop();
@@ -182,17 +183,17 @@ static int change_roles(struct cli *c, enum batch_verb verb, bool force)
 
 int cmd_mirror_demote(struct cli *c)
 {
-	return change_roles(c, BATCH_DEMOTE, false);
+	return change_roles(c, BATCH_DEMOTE);
 }
 
 int cmd_mirror_promote(struct cli *c)
 {
-	return change_roles(c, BATCH_PROMOTE, cmd_opt(&c->line, "force"));
+	return change_roles(c, BATCH_PROMOTE);
 }
 
 int cmd_mirror_resync(struct cli *c)
 {
-	return change_roles(c, BATCH_RESYNC, false);
+	return change_roles(c, BATCH_RESYNC);
 }
 
 int cmd_mirror_remove(struct cli *c)

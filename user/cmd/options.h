@@ -292,7 +292,7 @@ static const struct cmd_opt opts_snapshot_unschedule[] = {
 static const struct cmd_opt opts_volume_delete[] = {
 	FLAG("with-snapshots", "delete the volume's snapshots, too"),
 	FLAG("yes", "do not ask for confirmation on a terminal"),
-	FLAG("force", "continue without a majority; replicas are freed when their nodes are back"),
+	FLAG("force", "also without a close by the last host, or without a majority of the nodes"),
 	{NULL},
 };
 
@@ -425,6 +425,7 @@ static const struct cmd_opt opts_receive[] = {
 	       "place the replicas of a new volume only on these nodes"),
 	OPTS_QUORUM,
 	OPT_THIN,
+	OPT_UNCLOSED,
 	FLAG("quiet", "show no progress"),
 	{NULL},
 };

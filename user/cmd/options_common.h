@@ -66,4 +66,8 @@
 		OPT_QUICK, OPTS_PLACE, OPT_DISK_CLASS,                                             \
 		FLAG("force", "overwrite existing data, except the stores of this cluster")
 
+#define OPT_UNCLOSED FLAG("force", "also if the host that used the volume last has not closed it")
+
+static const struct cmd_opt opts_unclosed[] = {OPT_UNCLOSED, {NULL}};
+
 #endif

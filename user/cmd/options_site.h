@@ -9,7 +9,7 @@
 	OPTION("site", "NAME", OPT_NAME, "all mirrors between this cluster and that other site"),  \
 		FLAG("all", "all mirrors of this cluster")
 
-static const struct cmd_opt opts_mirror_many[] = {OPTS_MANY_MIRRORS, {NULL}};
+static const struct cmd_opt opts_mirror_many[] = {OPTS_MANY_MIRRORS, OPT_UNCLOSED, {NULL}};
 
 static const struct cmd_opt opts_site_add[] = {
 	OPTION("identity", "FILE", OPT_PATH,

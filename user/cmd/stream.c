@@ -47,7 +47,8 @@ static int begin_transfer(struct progress *p, const char *volume, int fd)
 {
 	struct transfer *t = &p->r.transfer;
 
-	*t = (struct transfer){&p->c->cluster, volume, fd, show_progress};
+	*t = (struct transfer){&p->c->cluster, volume, fd, show_progress,
+			       .force = cmd_opt(&p->c->line, "force")};
 	p->since_ms = p->shown_ms = clock_now_ms();
 	p->is_terminal = isatty(STDERR_FILENO);
 	p->is_quiet |= cmd_opt(&p->c->line, "quiet") != NULL;
@@ -131,7 +132,7 @@ int cmd_receive_offset(struct cli *c)
 int cmd_receive_abort(struct cli *c)
 {
 	const char *volume = c->line.arg[0];
-	struct receive r = {.transfer = {&c->cluster, volume}};
+	struct receive r = {.transfer = {&c->cluster, volume, .force = cmd_opt(&c->line, "force")}};
 	struct xbd_book_receive note;
 
 	if (cli_check_name(c, volume, "volume name"))

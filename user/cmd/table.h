@@ -149,8 +149,8 @@ struct cmd_arg {
 	  "change the key of an encrypted volume", ARG("NAME", VOLUME))                            \
 	X(volume_prune_keys, "volume prune-keys", JSON, NULL,                                      \
 	  "remove the source's former keys from a received volume", ARG("NAME", VOLUME))           \
-	X(volume_rename, "volume rename", JSON, NULL, "rename a volume that is not exported",      \
-	  ARG("NAME", VOLUME), ARG("NEW-NAME", NONE))                                              \
+	X(volume_rename, "volume rename", JSON, opts_unclosed,                                     \
+	  "rename a volume that is not exported", ARG("NAME", VOLUME), ARG("NEW-NAME", NONE))      \
 	X(volume_move, "volume move", JSON, opts_volume_move,                                      \
 	  "move a volume's replicas to another node", ARG("NAME", VOLUME), ARG("FROM-NODE", NODE), \
 	  ARG("TO-NODE", NODE))                                                                    \
@@ -185,7 +185,7 @@ struct cmd_arg {
 	  OPTIONAL("TAG", NONE))                                                                   \
 	X(snapshot_release, "snapshot release", JSON, opts_snapshot_change,                        \
 	  "remove a hold from a snapshot", ARG("VOLUME@NAME", VOLUME), OPTIONAL("TAG", NONE))      \
-	X(snapshot_rollback, "snapshot rollback", JSON, NULL,                                      \
+	X(snapshot_rollback, "snapshot rollback", JSON, opts_unclosed,                             \
 	  "revert a volume without clients to a snapshot", ARG("VOLUME@NAME", VOLUME))             \
 	X(snapshot_verify, "snapshot verify", JSON, NULL,                                          \
 	  "check that all replicas of snapshots agree", ARG("VOLUME[@NAME]", VOLUME))              \
@@ -199,7 +199,7 @@ struct cmd_arg {
 	  "restore a volume and its snapshot from a stream", ARG("VOLUME", VOLUME))                \
 	X(receive_offset, "receive offset", JSON, NULL,                                            \
 	  "print where an unfinished receive can resume", ARG("VOLUME", VOLUME))                   \
-	X(receive_abort, "receive abort", JSON, NULL, "undo an unfinished receive",                \
+	X(receive_abort, "receive abort", JSON, opts_unclosed, "undo an unfinished receive",       \
 	  ARG("VOLUME", VOLUME))                                                                   \
 	X(stream_verify, "stream verify", JSON, NULL, "check stream files, without a cluster",     \
 	  OPTIONAL("FILE...", FILE))                                                               \

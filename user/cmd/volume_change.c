@@ -195,7 +195,8 @@ int cmd_volume_rename(struct cli *c)
 	if (!strcmp(old, name))
 		return cli_usage(c, "the new name is the same as the old one");
 	if (cli_result(c, close_unless_mapped(&c->cluster, old)
-				  ?: volume_rename(&c->cluster, old, name)))
+				  ?: volume_rename(&c->cluster, old, name,
+						   cmd_opt(&c->line, "force"))))
 		return CMD_FAILED;
 	unit_disable_volume(old, name);
 	(void)service_offers(&c->cluster, name); /* the next command may use its socket */

@@ -266,7 +266,7 @@ int cmd_snapshot_rollback(struct cli *c)
 
 	if (parse_snapshot(c, volume, name))
 		return CMD_USAGE;
-	if (cli_result(c, volume_roll_back(&c->cluster, volume, name)))
+	if (cli_result(c, volume_roll_back(&c->cluster, volume, name, cmd_opt(&c->line, "force"))))
 		return CMD_FAILED;
 	cli_print(c, "volume %s: rolled back to snapshot %s\n", volume, name);
 	return cli_pack(c, "{s:s, s:s, s:b}", "volume", volume, "name", name, "rolled_back", true);

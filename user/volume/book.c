@@ -11,12 +11,14 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "base/time.h"
 #include "control/query/mirrors.h"
 #include "engine/book/bases.h"
 #include "engine/book/changes.h"
 #include "engine/book/mirror.h"
+#include "engine/coordinator/use.h"
 #include "engine/health/finding.h"
 #include "volume/private.h"
 
@@ -202,6 +204,18 @@ static json_t *note_reply(struct volume *vol, json_t *reply)
 	return reply;
 }
 
+/* The command's own check is older than this opening. NULL = the change may start. */
+static json_t *check_last_user(const struct volume *vol, const json_t *req)
+{
+	if (strcmp(get_text(req, "change"), "rollback") ||
+	    !json_is_true(json_object_get(req, "if_closed")) || co_use_is_own(vol->co))
+		return NULL;
+	if (!co_is_serving(vol->co))
+		return json_pack("{s:b}", "done", false);
+	return json_pack("{s:b, s:i, s:s}", "done", true, "result", -EHOSTDOWN, "why",
+			 "its last host has not closed it: add --force if its clients are gone");
+}
+
 json_t *volume_handle_book(void *ctx, const json_t *req)
 {
 	const char *change = get_text(req, "change");
@@ -218,7 +232,8 @@ json_t *volume_handle_book(void *ctx, const json_t *req)
 		return json_pack("{s:b}", "done", true);
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
 		if (!strcmp(change, kinds[i].name))
-			return note_reply(vol, submit_change(vol, &kinds[i], req));
+			return note_reply(vol, GUARD(OWNER_CHECKS_CLOSE, check_last_user(vol, req))
+						       ?: submit_change(vol, &kinds[i], req));
 	return json_pack("{s:b, s:i, s:s}", "done", true, "result", -EOPNOTSUPP, "why",
 			 "its export runs an older version of xbd: upgrade and restart it");
 }

@@ -169,14 +169,19 @@ static int find_renamed(const struct meta_volume *v, const struct xbd_conf *conf
 	return rank;
 }
 
+const char *volume_name_host(const struct xbd_conf *conf, char system[VOLUME_HOST_MAX])
+{
+	memset(system, 0, VOLUME_HOST_MAX);
+	(void)gethostname(system, VOLUME_HOST_MAX - 1);
+	system[strcspn(system, ".")] = 0;
+	return conf->export.host[0] ? conf->export.host : system;
+}
+
 int volume_find_standby_rank(const struct meta_volume *v, const struct xbd_conf *conf)
 {
-	char host[256] = "";
-	int rank;
+	char host[VOLUME_HOST_MAX];
+	int rank = meta_standby_find(&v->standbys, volume_name_host(conf, host));
 
-	(void)gethostname(host, sizeof(host) - 1);
-	host[strcspn(host, ".")] = 0;
-	rank = meta_standby_find(&v->standbys, conf->export.host[0] ? conf->export.host : host);
 	return rank >= 0 ? rank : find_renamed(v, conf);
 }
 

@@ -87,6 +87,17 @@ void standby_report_state(struct volume *vol, enum co_standby_state state);
 /* Abandons a look-up that is pending. */
 void volume_drop_query(struct volume *vol);
 
+/* use.c */
+/* For each new coordinator, and before it is freed. */
+void volume_init_use(struct volume *vol);
+void volume_remember_use(struct volume *vol);
+/* Before requests pass to the coordinator. */
+void volume_run_use(struct volume *vol);
+/* True: the STATE_R was the reply to a report. */
+bool volume_receive_use(struct volume *vol, uint8_t node, const struct xbd_msg *m);
+/* In each step of a stop. False: it waits for the stores. */
+bool volume_close_use(struct volume *vol);
+
 /* resume.c */
 static inline bool volume_is_resuming(const struct volume *vol)
 {

@@ -8,6 +8,7 @@
 #include "base/guard.h"
 #include "base/plural.h"
 #include "base/time.h"
+#include "engine/coordinator/use.h"
 #include "engine/health/diagnose.h"
 #include "volume/private.h"
 #include "volume/standby_query.h"
@@ -77,6 +78,7 @@ static int replace_coordinator(struct volume *vol, bool releases)
 	int err;
 
 	if (releases) {
+		co_use_end(vol->co, blk_count_clients(&vol->blk, 1));
 		co_close(vol->co, volume_now(vol));
 		net_flush(vol->net);
 		volume_log_info(vol, "handed the volume over to a %s: standing by",

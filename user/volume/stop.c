@@ -19,6 +19,7 @@ bool volume_is_catching_up(const struct volume *vol)
 void volume_park(struct volume *vol)
 {
 	vol->is_parked = GUARD(PARKED_VOLUME_STAYS_OPEN, true);
+	volume_leave_open(vol);
 }
 
 void volume_continue_stop(struct volume *vol, bool may_wait)
@@ -30,8 +31,9 @@ void volume_continue_stop(struct volume *vol, bool may_wait)
 	};
 	enum co_closing_state state =
 		co_closing_step(&vol->closing, vol->co, volume_now(vol), is_book_busy(vol));
+	bool is_reported = volume_close_use(vol);
 
-	if (state == CO_CLOSING_WAITS && may_wait)
+	if ((state == CO_CLOSING_WAITS || !is_reported) && may_wait)
 		return;
 	FOR_BITS (node, vol->closing.nodes)
 		volume_log_warn(vol,
@@ -44,6 +46,8 @@ void volume_continue_stop(struct volume *vol, bool may_wait)
 void volume_begin_stop(struct volume *vol, unsigned timeout_ms)
 {
 	if (!vol->co || volume_is_outdated(vol)) {
+		if (vol->co)
+			(void)volume_close_use(vol);
 		volume_halt(vol, !vol->blk.in_flight);
 		return;
 	}

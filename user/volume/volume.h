@@ -81,8 +81,9 @@ struct volume_config {
 	uint32_t channels_max;		   /* as in struct blk_config */
 	size_t buffer_bytes;		   /* its mem_bytes */
 	bool only_checks, yields_at_first; /* as in struct co_config */
-	bool receives; /* for `xbd receive`: its unfinished work does not keep this client out */
-	bool is_raw;   /* of an encrypted volume without its key: data is ciphertext */
+	bool receives;	/* for `xbd receive`: its unfinished work does not keep this client out */
+	bool takes_use; /* as by co_use_take(), before any client */
+	bool is_raw;	/* of an encrypted volume without its key: data is ciphertext */
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
 	bool no_admin;	       /* no control socket */
@@ -157,6 +158,17 @@ struct volume_resume {
 	uint64_t fenced_ns, query_at;
 	uint32_t fenced_shard, fenced_by; /* for the log */
 	uint64_t retired;		  /* by node: it has dropped the first shard */
+};
+
+/* Owner: use.c */
+struct volume_use {
+	uint64_t closing;   /* the word that closes this process's last epoch; 0 = it had none */
+	uint64_t reported;  /* the word of the last report ... */
+	uint64_t confirmed; /* ... and the nodes that have replied to it */
+	uint64_t send_at;   /* 0 = that report has ended */
+	uint64_t until;
+	bool has_client; /* the present coordinator has served one */
+	bool clients_stay, is_ending;
 };
 
 enum gate_state { GATE_NONE, GATE_PROBING, GATE_WAITING, GATE_OPEN, GATE_DIVERGED };
@@ -252,6 +264,7 @@ struct volume {
 		uint64_t check_at, diagnose_at;
 	} notice;
 	struct volume_resume resume;
+	struct volume_use use;
 	struct volume_gate gate;
 	uint64_t epochs_served; /* counts the epochs in which a shard began to serve */
 };
@@ -296,6 +309,12 @@ uint64_t volume_send_stopping(struct volume *vol);
 void volume_close(struct volume *vol);
 /* Before it stops: clients wait for this host's next process, so other hosts see it in use. */
 void volume_park(struct volume *vol);
+/* Before the stop: clients are attached and may return, so the stop is no close. */
+void volume_leave_open(struct volume *vol);
+/* As co_use_is_own(). */
+bool volume_use_is_own(const struct volume *vol);
+/* After the stop: no store has confirmed the close. */
+bool volume_close_is_lost(const struct volume *vol);
 /* A stop would wait for a replica or the book. */
 bool volume_is_catching_up(const struct volume *vol);
 /* Its record has changed: a directory is read now, as etcd reports that by itself. */

@@ -36,7 +36,7 @@ static void follow_remedies(struct site *s, const char *text, unsigned depth)
 		    (followed.len && strstr(followed.bytes, key)))
 			continue;
 		buffer_append(&followed, key, strlen(key));
-		c = site_run(at, line);
+		c = command_force_if_unclosed(site_run(at, line));
 		if (has_succeeded(c))
 			actions_note_resync(c);
 		else
@@ -64,7 +64,7 @@ static void repeat(const char *kind, const char *(*step)(struct site *s, const c
 
 static const char *try_command(struct site *s, const char *line)
 {
-	struct command *c = site_run(s, line);
+	struct command *c = command_force_if_unclosed(site_run(s, line));
 
 	if (has_succeeded(c) ||
 	    (has_prefix(line, "volume delete") && strstr(command_errors(c), "no volume")) ||

@@ -104,6 +104,16 @@ static struct port *take_port(struct statement *s)
 	return ((struct command *)*script_variable("job", take_word(s)))->port;
 }
 
+const char *play_detach(struct statement *s)
+{
+	struct port *p = take_port(s);
+
+	p->is_wanted = false;
+	port_wake(p);
+	task_sleep(10 * NS_MS);
+	return p->is_open ? SCRIPT_FAILS : SCRIPT_OK;
+}
+
 const char *play_scatter(struct statement *s)
 {
 	struct port *p = take_port(s);

@@ -206,6 +206,7 @@ const char *play_stop(struct statement *s)
 {
 	struct command *c = take_job(s);
 
+	c->keeps_client = *s->rest && !strcmp(take_word(s), "attached");
 	resume(c);
 	command_stop(c, SIGTERM);
 	script_await(c);

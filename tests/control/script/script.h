@@ -24,7 +24,7 @@
 	X(without) X(divide) X(members) X(damage) X(renames) X(roster) \
 	X(format) X(garble) X(node) X(strew) X(program) \
 	X(service) X(guest) X(remote) X(get) X(put) X(await) X(leave) X(size) \
-	X(slay) X(nas) X(backups) X(days)
+	X(slay) X(detach) X(nas) X(backups) X(days)
 /* clang-format on */
 
 struct statement {

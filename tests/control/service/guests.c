@@ -336,10 +336,12 @@ void guests_note_crash(void)
 	g->is_excused |= link_is_broken(&g->link);
 }
 
-/* While a service restarts, the stores know of its clients only until another host opens it. */
+/* While a service restarts or is cut off, its clients count only until another host has one. */
 static bool may_be_unknown(const struct guest *g, const struct command *c)
 {
-	if (systemd_supervisor(g->host) && systemd_changed_at(g->host) + NOTICE_NS < c->span.begin)
+	if (systemd_supervisor(g->host) &&
+	    systemd_changed_at(g->host) + NOTICE_NS < c->span.begin &&
+	    sim.disturbed_until + SETTLE_NS < c->span.begin)
 		return false;
 	FOR_GUESTS(other)
 	if (other->volume == g->volume && other->host != g->host &&
@@ -353,8 +355,7 @@ void guests_check_unused(struct command *c)
 	FOR_GUESTS(g)
 	if (g->volume == c->volume && g->link.fd && !g->is_remote && !g->is_excused &&
 	    !find_snapshot_name(g) && g->served_at && g->served_at < c->span.begin &&
-	    !link_is_broken(&g->link) && !may_be_unknown(g, c) &&
-	    sim.disturbed_until + SETTLE_NS < c->span.begin)
+	    !link_is_broken(&g->link) && !may_be_unknown(g, c))
 		violation("used-volume", "xbd %s has succeeded beside process %d", c->line,
 			  g->process->pid);
 }

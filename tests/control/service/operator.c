@@ -210,7 +210,15 @@ static void disturb_service(unsigned host)
 		trace("FAULT: %s gets no keys for a while", name);
 		world.machine[host].lacks_keys = true;
 		disturb_until(keys_at[host] - world.now + 5 * NS_S);
-	} else if (choice < 85 && p && has(FAULT_kill)) {
+	} else if (choice < 78 && has(FAULT_partition)) {
+		const uint64_t ns = (10 + random_below(80)) * NS_S;
+
+		trace("FAULT: %s is cut off with its guests", name);
+		disturb_until(ns);
+		for (unsigned other = 0; other < MACHINES; other++)
+			if (other != host)
+				faults_cut(host, other, world.now + ns);
+	} else if (choice < 88 && p && has(FAULT_kill)) {
 		trace("FAULT: process %d on %s is killed", p->pid, name);
 		disturb_until(2 * NS_S);
 		process_kill(p, SIGKILL);

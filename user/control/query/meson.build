@@ -18,6 +18,7 @@ control_src += files(
     'hosts.c',
     'identity.c',
     'key_survey.c',
+    'last_user.c',
     'look_up.c',
     'lost.c',
     'mirror_boot.c',

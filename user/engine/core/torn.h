@@ -28,7 +28,7 @@ struct torn_notes {
 };
 
 #define TORN_WORDS (sizeof(struct torn_notes) / 4)
-_Static_assert(TORN_WORDS <= XBD_HISTORY_MAX, "one word in each entry");
+_Static_assert(TORN_WORDS <= XBD_HISTORY_MAX - 2, "one word in each entry, and two for use.h");
 
 static inline uint64_t torn_sum(const struct torn_notes *all)
 {
@@ -52,11 +52,11 @@ static inline struct torn_notes torn_load(const struct xbd_state *state)
 
 static inline void torn_save(struct xbd_state *state, struct torn_notes all)
 {
-	uint32_t word[XBD_HISTORY_MAX] = {0};
+	uint32_t word[TORN_WORDS];
 
 	all.sum = torn_sum(&all);
 	memcpy(word, &all, sizeof(all));
-	for (unsigned i = 0; i < XBD_HISTORY_MAX; i++)
+	for (unsigned i = 0; i < TORN_WORDS; i++)
 		state->hist[i].torn = word[i];
 }
 

@@ -129,6 +129,7 @@ void replica_handle_create(struct replica *r, const struct xbd_msg *m)
 	sh->closed = XBD_VER_EPOCH(m->h.ver) <= 1;
 	fill_state(r, &req->u.state, old, &rec, m);
 	if (anew) {
+		sh->use = (struct replica_use){0};
 		req->u.state.prom = req->u.state.since = (uint32_t)m->h.ver2;
 		/* as if it were in use: a RETIRE that was meant for the old shard is refused */
 		sh->leased_at = r->now - (r->now - r->start_ns) % NS_MS;

@@ -56,8 +56,7 @@ static void describe_shard(struct replica *r, uint32_t id, struct xbd_info *info
 	info->flags |= XBD_INFO_HELD | (is_joining(state) ? XBD_INFO_JOINING : 0);
 	info->flags |= rec_has_book(&state->rec) ? XBD_INFO_BOOK : 0;
 	info->flags |= replica_wants_comparison(r, sh) ? XBD_INFO_COMPARE : 0;
-	/* after a start `lease_until` only says that there may have been an owner before */
-	if ((sh->heard_at && replica_is_in_use(r, sh)) || sh->promise.phase != PROMISE_NONE)
+	if (replica_is_in_use(r, sh) || sh->promise.phase != PROMISE_NONE)
 		info->flags |= XBD_INFO_OWNED;
 	else if (sh->closed)
 		info->flags |= XBD_INFO_CLOSED;
@@ -153,13 +152,20 @@ void replica_handle_state(struct replica *r, const struct xbd_msg *m)
 		.stamp = m->h.stamp,
 	};
 
-	for (uint32_t id = m->h.shard; id < XBD_SHARDS_MAX && !s.body; id++) {
-		s.body = r->index[id] ? replica_get_state(r, id) : NULL;
-		if (!s.body)
+	for (uint32_t id = m->h.shard; id < XBD_SHARDS_MAX; id++) {
+		const struct xbd_state *state = r->index[id] ? replica_get_state(r, id) : NULL;
+		struct replica_shard *sh = replica_find_shard(r, id);
+
+		if (!state)
 			continue;
-		s.status = XBD_S_OK;
-		s.block = id;
-		s.body_len = sizeof(struct xbd_state);
+		if (m->h.ver2 && m->h.ver2 == m->h.ver && id == m->h.shard &&
+		    m->h.commit == rec_volume_tag(&state->rec.volume)) {
+			replica_note_use(r, sh, m);
+			if (!replica_save_use(r, sh, m))
+				return;
+		}
+		replica_send_state(r, sh, m->from, s);
+		return;
 	}
 	replica_send(r, m->from, &s);
 }

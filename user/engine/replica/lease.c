@@ -107,6 +107,7 @@ void replica_handle_release(struct replica *r, const struct xbd_msg *m)
 	uint64_t parked_until = 0;
 
 	XBD_ASSERT(sh);
+	replica_note_use(r, sh, m);
 	/* An owner that parks its clients sends an idle LEASE next, which may arrive first. */
 	if (m->h.ver < sh->owner_ver && sh->lease_epoch == epoch && r->now < sh->rests_until &&
 	    XBD_VER_EPOCH(sh->owner_ver) == epoch)

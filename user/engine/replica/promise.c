@@ -9,6 +9,7 @@
  */
 #include <string.h>
 
+#include "engine/core/use.h"
 #include "engine/replica/internal.h"
 
 static uint64_t encode_write_age(const struct replica *r, const struct replica_shard *sh)
@@ -39,6 +40,7 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 
 	state.store = replica_get_name(r, &state);
 	state.comp = sh->commit_point;
+	use_save(&state, sh->use.word);
 	replica_send(r, peer, &s);
 }
 

@@ -90,7 +90,8 @@ struct replica_shard *replica_add_shard(struct replica *r, uint32_t id)
 
 bool replica_is_in_use(const struct replica *r, const struct replica_shard *sh)
 {
-	return r->now < sh->lease_until || r->now < sh->rests_until;
+	/* After a start, `lease_until` only says that there may have been an owner before. */
+	return sh->heard_at && (r->now < sh->lease_until || r->now < sh->rests_until);
 }
 
 uint32_t replica_get_owner_peer(const struct replica_shard *sh, const struct xbd_msg *m)

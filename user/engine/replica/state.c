@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "engine/core/use.h"
 #include "engine/replica/internal.h"
 
 /* Other members may remember the start that wrote the state last, so the state keeps it, too. */
@@ -82,6 +83,7 @@ void replica_write_state(struct replica *r, struct replica_shard *sh, struct rep
 	}
 	if (GUARD(DIRECT_STATE, true))
 		replica_stop_direct(r, sh);
+	use_save(&req->u.state, GUARD(USE_IS_DURABLE, sh->use.word));
 	sh->state_busy = true;
 	req->state_written = written;
 	req->op.kind = req->type == XBD_T_RETIRE ? STORE_DROP : STORE_STATE;

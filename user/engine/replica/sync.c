@@ -175,6 +175,7 @@ void replica_handle_accept(struct replica *r, struct replica_shard *sh, const st
 	req = replica_begin_state(r, sh, m);
 	if (!req)
 		return;
+	replica_note_use(r, sh, m);
 	req->u.state.rec = a.rec;
 	memcpy(req->u.state.seen, a.seen, sizeof(a.seen));
 	replica_change_state(r, sh, req);

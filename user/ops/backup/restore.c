@@ -326,7 +326,7 @@ int backup_restore_group(struct cluster *cl, struct restores *all, struct restor
 	FOR_EACH (r, group)
 		err = err ?: blame(cl, r, fill_volume(cl, all, r, &is_damaged));
 	FOR_EACH (r, group) {
-		err = err ?: blame(cl, r, volume_rename(cl, r->temporary, r->request.name));
+		err = err ?: blame(cl, r, volume_rename(cl, r->temporary, r->request.name, false));
 		r->is_done = !err;
 	}
 	first = cluster_save_failure(cl, err);

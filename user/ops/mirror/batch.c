@@ -45,10 +45,10 @@ int batch_run_one(struct cluster *cl, const struct batch_request *q, struct batc
 		res = mirror_promote(cl, r->volume, q->force, &m);
 		break;
 	case BATCH_DEMOTE:
-		res = mirror_demote(cl, r->volume, &m);
+		res = mirror_demote(cl, r->volume, q->force, &m);
 		break;
 	case BATCH_RESYNC:
-		res = mirror_resync(cl, r->volume, r->kept, &m);
+		res = mirror_resync(cl, r->volume, q->force, r->kept, &m);
 		break;
 	case BATCH_CHANGE:
 		memcpy(names.at[0], r->volume, sizeof(r->volume));
@@ -129,7 +129,8 @@ static int run_task(struct cluster *cl, const void *arg)
 	q.settings.via = *t->via ? t->via : NULL;
 	if (t->phase != PHASE_ACT)
 		store_result(cl, r,
-			     mirror_prepare_demotion(cl, r->volume, t->phase == PHASE_CATCH_UP));
+			     mirror_prepare_demotion(cl, r->volume, t->phase == PHASE_CATCH_UP,
+						     q.force));
 	else if (applies(cl, &q, r))
 		batch_run_one(cl, &q, r);
 	cluster_close(cl);

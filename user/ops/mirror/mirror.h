@@ -50,12 +50,12 @@ void mirror_report_ends(struct cluster *cl, const char *via);
 /* Returns when the other site has all that was written before the call. */
 int mirror_sync(struct cluster *cl, const char *volume, struct xbd_book_mirror *out);
 /* Fails where mirror_demote would, but changes no role. catches_up: also runs a round. */
-int mirror_prepare_demotion(struct cluster *cl, const char *volume, bool catches_up);
-int mirror_demote(struct cluster *cl, const char *volume, struct xbd_book_mirror *out);
+int mirror_prepare_demotion(struct cluster *cl, const char *volume, bool catches_up, bool force);
+int mirror_demote(struct cluster *cl, const char *volume, bool force, struct xbd_book_mirror *out);
 /* 1: the volumes are as of out->common, and may lack later writes of the other site. */
 int mirror_promote(struct cluster *cl, const char *volume, bool force, struct xbd_book_mirror *out);
 /* kept: the name of the snapshots with the unsent writes; "" = it was a secondary already. */
-int mirror_resync(struct cluster *cl, const char *volume, char kept[XBD_NAME_MAX + 1],
+int mirror_resync(struct cluster *cl, const char *volume, bool force, char kept[XBD_NAME_MAX + 1],
 		  struct xbd_book_mirror *out);
 
 /* The time until the next round. */

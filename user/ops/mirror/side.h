@@ -12,7 +12,8 @@ struct side {
 	struct group group;
 	struct xbd_book_mirror state; /* of the first volume */
 	uint64_t round_size[XBD_GROUP_MAX];
-	uint16_t absent; /* by index: joining volumes that lack the round of side_find_round */
+	uint16_t absent;     /* by index: joining volumes that lack the round of side_find_round */
+	bool ignores_silent; /* a change of role needs no close by the volumes' last users */
 
 	/* Between copy_open and copy_close, this process owns the volumes. */
 	unsigned nopen;

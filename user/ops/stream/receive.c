@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "control/query/book.h"
 #include "control/query/receiving.h"
-#include "control/query/take_over.h"
+#include "control/query/service.h"
 #include "ops/stream/pipe.h"
 #include "ops/stream/target.h"
 #include "ops/volume/create.h"
@@ -305,6 +305,10 @@ static int create_volume(struct receiver *x)
 	op_init(&op, x->t->cl, 0);
 	res = op_end(&op, request_describe(op.cl, &r, NULL, &op.v) ?: check_space(x, &op));
 	res = res ?: volume_create(x->t->cl, &r, &v);
+	/* The service would otherwise take the receive for an export, and offer the volume later.
+	 */
+	if (res >= 0 && !x->t->is_mirror && !x->r->layers)
+		(void)service_offers(x->t->cl, x->t->volume);
 	if (res < 0 || !x->r->input_bytes)
 		return res < 0 ? res : 0;
 	res = op_begin(&op, x->t->cl, x->t->volume, 0); /* only a volume can have a reservation */
@@ -314,7 +318,6 @@ static int create_volume(struct receiver *x)
 /* Returns as is_received. */
 static int find_volume(struct receiver *x)
 {
-	struct meta_intent silent;
 	struct op op;
 	int res;
 
@@ -323,9 +326,7 @@ static int find_volume(struct receiver *x)
 	if (!res && uuid_zero(&x->header->from) && !x->header->start)
 		res = GUARD(RECEIVE_AS_PLACED, create_check_placement(&op, x->r->request));
 	res = res ?: check_space(x, &op);
-	x->t->only_checks =
-		!res && (cluster_get_intent(op.cl, INTENT_SILENT, &op.v.uuid, &silent) ||
-			 silent.version || take_over_query(op.cl, &op.v, OPENER_OPTIONAL));
+	x->t->only_checks = !res && x->t->force;
 	return op_end(&op, res) == -XBD_ENOTFOUND ? create_volume(x) : res;
 }
 

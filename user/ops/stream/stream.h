@@ -36,6 +36,7 @@ struct transfer {
 	/* Called often, and at least every TRANSFER_TICK_NS. An error ends the transfer. May be
 	 * NULL. */
 	int (*progress)(struct transfer *t);
+	bool force;	  /* receive: also if the volume's last user has not closed it */
 	bool only_checks; /* the volume is opened so that an unresponsive owner can resume */
 	bool zeroes_lost; /* send: blocks without a good copy become zeroes */
 	bool is_mirror;	  /* more follows the stream, and the other end has a timeout */

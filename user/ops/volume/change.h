@@ -9,7 +9,7 @@
 /* flags: enum delete_flags. kept_as: "", or the name under which its clones keep it. */
 int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 		  char kept_as[XBD_NAME_MAX + 1]);
-int volume_rename(struct cluster *cl, const char *name, const char *new_name);
+int volume_rename(struct cluster *cl, const char *name, const char *new_name, bool force);
 
 struct volume_resize {
 	struct volume_growth growth;
@@ -29,7 +29,7 @@ int volume_discard_lost(struct cluster *cl, const char *name);
 int volume_flatten(struct cluster *cl, const char *name, bool zeroes_lost, bool *needs_parent);
 /* The same for op->v, with OP_NODES and OP_KEEP_OWNER, and without locks. */
 int volume_flatten_op(struct op *op, bool zeroes_lost, bool *needs_parent);
-int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot);
+int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot, bool force);
 
 /* A field with all bits set stays unchanged. *limits gets the result. */
 int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *limits);

@@ -5,6 +5,7 @@
 #include "base/plural.h"
 #include "control/meta/snapshot.h"
 #include "control/query/ancestry.h"
+#include "control/query/last_user.h"
 #include "control/query/look_up.h"
 #include "control/query/mirrors.h"
 #include "ops/next_step.h"
@@ -59,17 +60,12 @@ static int check_unmirrored(struct op *op, unsigned flags)
 	return GUARD(DELETE_UNMIRRORED, mirror_check_none(op->cl, &op->v));
 }
 
-/* Such a node would keep its replica, after the others have dropped theirs. */
-static int check_none_just_started(struct op *op, const struct copies *c)
+/* It comes last, so that a caller that then adds --force overrides nothing else. */
+static int check_last_user(struct op *op, const struct copies *c, unsigned flags)
 {
-	FOR_ALL_SLOTS (&op->v, i, k) {
-		const struct copy *one = &c->of[i][k];
-
-		if (one->here && one->held && one->unheard && !one->closed &&
-		    one->quiet_ms < XBD_HEARD_REST_MS)
-			return shards_refuse_just_started(op->cl, &op->v, node_in(&op->v, i, k));
-	}
-	return 0;
+	if (flags & DELETE_FORCE || meta_is_hidden(&op->v) || copies_are_destroyed(c))
+		return 0;
+	return GUARD(DELETE_NEEDS_CLOSE, last_user_check(op->cl, &op->nodes, c, false));
 }
 
 static uint64_t count_held(const struct copies *c)
@@ -156,10 +152,11 @@ static int drop_volume(struct op *op, const struct copies *c, unsigned flags, bo
 	int err = GUARD(DELETE_MAJORITY, shards_check_retire(op, c, flags & DELETE_FORCE));
 
 	XBD_ASSERT(c->v == &op->v && op->nodes.live);
-	err = err ?: check_none_just_started(op, c);
 	/* With a book that the record lacks, nobody has looked for snapshots and clones. */
 	if (!err && GUARD(DELETE_KNOWS_BOOK, c->has_unlisted_book))
 		err = volume_check_record(op->cl, &op->nodes, op->v.name);
+	if (!err && !is_resumed)
+		err = check_last_user(op, c, flags);
 	err = err ?: record_intents(op, c, flags, is_resumed);
 	if (err)
 		return err;
@@ -228,27 +225,16 @@ static int delete_closed(struct op *op, const struct copies *c, unsigned flags, 
 		return 0;
 	/* Only a majority knows of its holds and its mirror. */
 	return GUARD(HIDING_MAJORITY, shards_check_retire(op, c, flags & DELETE_FORCE))
-		       ?: rename_hide(op);
-}
-
-static int await_closed(struct op *op, struct copies *c)
-{
-	struct deadline d = {.timeout_ms = XBD_HEARD_REST_MS + REOPEN_MS, .pause_ms = REOPEN_MS};
-	int err = volume_check_closed(op, c);
-
-	while (!err && check_none_just_started(op, c) && !cluster_wait(op->cl, &d)) {
-		copies_free(c);
-		err = volume_query_closed(op, c);
-	}
-	return err;
+		       ?: check_last_user(op, c, flags) ?: rename_hide(op, flags & DELETE_FORCE);
 }
 
 int delete_check(struct op *op, unsigned flags)
 {
 	AUTO(copies) c = {0};
-	int err = delete_check_snapshots(op, flags) ?: await_closed(op, &c);
+	int err = delete_check_snapshots(op, flags) ?: volume_check_closed(op, &c);
 
-	return err ?: shards_check_retire(op, &c, flags & DELETE_FORCE);
+	err = err ?: shards_check_retire(op, &c, flags & DELETE_FORCE);
+	return err ?: check_last_user(op, &c, flags);
 }
 
 int delete_locked(struct op *op, unsigned flags, bool *is_hidden)
@@ -263,7 +249,7 @@ int delete_locked(struct op *op, unsigned flags, bool *is_hidden)
 	err = err ?: GUARD(DELETE_AFTER_RENAME, intent_check_none(op, INTENT_RENAME));
 	if (!err && !begun.version) /* a refusal should disturb no standby */
 		err = delete_check_snapshots(op, flags);
-	err = err ?: await_closed(op, &c);
+	err = err ?: volume_check_closed(op, &c);
 	if (err || !begun.version)
 		return err ?: delete_closed(op, &c, flags, false, is_hidden);
 	if ((err = judge_intent(op, &c, &begun, &step)))

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Deletes a locked volume. The intent is recorded first, so that any command can finish
- * it. -XBD_EINUSE: the volume is exported on this host; -EBUSY: on another one.
+ * it. -XBD_EINUSE: the volume is exported on this host; -EBUSY: on another one; -EHOSTDOWN: its
+ * last user has not closed it.
  */
 #ifndef XBD_OPS_VOLUME_DELETE_H
 #define XBD_OPS_VOLUME_DELETE_H
@@ -9,7 +10,7 @@
 #include "ops/volume/intents.h"
 
 enum delete_flags {
-	DELETE_FORCE = 1, /* also without a majority */
+	DELETE_FORCE = 1, /* also without a majority, or a close by its last user */
 	DELETE_SNAPSHOTS = 2,
 	DELETE_ROUNDS = 4,   /* only the snapshots that a mirror has taken */
 	DELETE_MIRRORED = 8, /* it could not leave its mirror */

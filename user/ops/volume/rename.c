@@ -5,6 +5,7 @@
 
 #include "base/guard.h"
 #include "control/admin/admin.h"
+#include "control/query/last_user.h"
 #include "control/query/take_over.h"
 #include "ops/next_step.h"
 #include "ops/volume/closed.h"
@@ -47,7 +48,7 @@ static int move_record(struct op *op, struct commit c, const char *name,
 	return commit_apply(&c);
 }
 
-int rename_locked(struct op *op, const char *name)
+int rename_locked(struct op *op, const char *name, bool force)
 {
 	struct meta_volume renamed = op->v;
 	AUTO(copies) c = {0};
@@ -64,11 +65,20 @@ int rename_locked(struct op *op, const char *name)
 	err = err ?: volume_check_closed(op, &c);
 	/* only a majority knows of any owner */
 	err = err ?: GUARD(RENAME_MAJORITY, shards_check_retire(op, &c, false));
+	if (!err && !force)
+		err = GUARD(RENAME_NEEDS_CLOSE, last_user_check(op->cl, &op->nodes, &c, false));
 	return err ?: move_record(op, op_commit(op), name, NULL);
 }
 
+static bool has_user(struct op *op, const struct copies *c, bool force)
+{
+	if (volume_is_open(c) && !take_over_is_idle(op->cl, &op->nodes, &op->v, UINT32_MAX))
+		return true;
+	return !force && last_user_check(op->cl, &op->nodes, c, false) == -EHOSTDOWN;
+}
+
 /* The stores cannot refuse this, so it is undone if a host has opened the volume meanwhile. */
-int rename_hide(struct op *op)
+int rename_hide(struct op *op, bool force)
 {
 	const struct meta_intent review = intent_for_review(&op->v);
 	const struct meta_volume was = op->v;
@@ -82,8 +92,8 @@ int rename_hide(struct op *op)
 	meta_hidden_name(&was, name);
 	commit_set_intent(&c, &review);
 	err = move_record(op, c, name, NULL);
-	if (err || volume_query_replicas(op, &now) || !GUARD(HIDING_YIELDS, volume_is_open(&now)) ||
-	    take_over_is_idle(op->cl, &op->nodes, &op->v, UINT32_MAX))
+	if (err || volume_query_replicas(op, &now) ||
+	    !GUARD(HIDING_YIELDS, has_user(op, &now, force)))
 		return err;
 	err = op_read(op, name, &was.uuid) ?: move_record(op, op_commit(op), was.name, NULL);
 	return err

@@ -5,9 +5,9 @@
 
 #include "ops/op.h"
 
-int rename_locked(struct op *op, const char *name);
+int rename_locked(struct op *op, const char *name, bool force);
 /* In place of a deletion, for a closed volume that clones need. */
-int rename_hide(struct op *op);
+int rename_hide(struct op *op, bool force);
 /* For the holder of the edit lock. op->v is the old record, or has version 0 if that is gone. */
 int rename_settle(struct op *op, const struct meta_intent *i);
 

@@ -109,14 +109,6 @@ int shards_check_retire(struct op *op, const struct copies *c, bool force)
 	return 0;
 }
 
-int shards_refuse_just_started(struct cluster *cl, const struct meta_volume *v, const char *node)
-{
-	return cluster_fail(cl, -EBUSY,
-			    "volume %s may be in use: node %s has just started and has no "
-			    "lease information yet; retry in %u s",
-			    v->name, node, XBD_HEARD_REST_MS / 1000);
-}
-
 static int take_reply(void *ctx, struct wire_call *call)
 {
 	struct requests *r = ctx;
@@ -136,8 +128,6 @@ static int take_reply(void *ctx, struct wire_call *call)
 	}
 	if (call->status == XBD_S_OK)
 		return 0;
-	if (!creates && call->status == XBD_S_BUSY && call->send.commit < XBD_HEARD_REST_MS)
-		return shards_refuse_just_started(r->cl, r->v, n->name);
 	if (!creates && call->status == XBD_S_BUSY)
 		return cluster_fail(r->cl, -EBUSY,
 				    "volume %s is in use: node %s reports an active lease; stop "

@@ -24,8 +24,6 @@ int shards_check_retire(struct op *op, const struct copies *c, bool force);
 int shards_retire(struct op *op, const struct permit *permit);
 /* Afterwards: may any node still hold one, if only from before a move? */
 bool shards_may_remain(struct op *op);
-/* Returns -EBUSY: the node does not know yet whether a host has the volume open. */
-int shards_refuse_just_started(struct cluster *cl, const struct meta_volume *v, const char *node);
 /* Notes each node of the shards from `first` on that does not work, and the consequence. */
 void shards_note_absent(struct op *op, uint32_t first, const char *consequence);
 

@@ -210,8 +210,31 @@ static unsigned choose_stop_ms(struct export *x)
 	return VOLUME_STOP_MS;
 }
 
+/* Replies of nodes complete requests, which frees buffers for others. */
+static void move_requests(struct export *x)
+{
+	volume_step(&x->vol);
+	FOR_FRONTENDS (f, x)
+		f->ops->run(f->state);
+	volume_step(&x->vol);
+}
+
+/* Clients reconnect to the next export, and a mapped device waits for it. */
+static bool leaves_clients(struct export *x)
+{
+	struct mapped_device d;
+
+	if (!x->vol.co || x->phase != EXPORT_SERVING || x->args->volume.opener == OPEN_MAINTENANCE)
+		return false;
+	if (!x->err && !x->parking) /* one may have left just before the signal */
+		move_requests(x);
+	return blk_count_clients(&x->vol.blk, 1) || export_look_up_device(x, &d);
+}
+
 static void begin_stop(struct export *x)
 {
+	if (leaves_clients(x))
+		volume_leave_open(&x->vol);
 	x->stop_ms = choose_stop_ms(x);
 	x->was_fenced = volume_is_fenced(&x->vol);
 	blk_set_limits(&x->vol.blk, &(struct rate_limits){0}); /* they would outlast the stop */
@@ -321,15 +344,6 @@ static void start_export(struct export *x)
 		fail_start(x, err);
 	else
 		try_to_start(x);
-}
-
-/* Replies of nodes complete requests, which frees buffers for others. */
-static void move_requests(struct export *x)
-{
-	volume_step(&x->vol);
-	FOR_FRONTENDS (f, x)
-		f->ops->run(f->state);
-	volume_step(&x->vol);
 }
 
 static void send_and_wait(struct export *x, uint64_t until)

@@ -61,6 +61,7 @@ static const char *const news_words[NEWS_KINDS] = {"closed", "stays", "returned"
 	X(number, error, "errno", OPTIONAL)                                                        \
 	X(number, serial, "serial", OPTIONAL)                                                      \
 	X(flag, has_failed, "failed", OPTIONAL)                                                    \
+	X(flag, has_lost_close, "lost_close", OPTIONAL)                                            \
 	X(flag, is_left_open, "left_open", OPTIONAL)                                               \
 	X(flag, has_device, "has_device", OPTIONAL)                                                \
 	X(json, paths, "paths", OPTIONAL)                                                          \

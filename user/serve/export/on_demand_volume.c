@@ -65,7 +65,9 @@ void on_demand_end(void *link, struct worker_volume *v, int err)
 		       (struct news){.volume = v->name,
 				     .serial = d->serial,
 				     .has_failed = err != 0,
-				     .is_left_open = err == -ETIMEDOUT || d->is_parked,
+				     .has_lost_close = d->has_lost_close,
+				     .is_left_open =
+					     err == -ETIMEDOUT || d->is_parked || d->has_lost_close,
 				     .has_device = v->worker->daemon.stopping &&
 						   device_list(v->label, &device, 1),
 				     .refusal = for_new,

@@ -24,16 +24,16 @@ struct worker_demand {
 struct volume_demand {
 	struct demand state;
 	struct intake intake;
-	struct loop_task task;	  /* admits connections */
-	struct look_up *naming;	  /* of the name for them; NULL = none runs */
-	uint64_t naming_at;	  /* not before this time */
-	uint64_t serial;	  /* of the last order "open" */
-	struct grants grants;	  /* with a reference; no `clients` = it was never published */
-	json_t *paths;		  /* as last reported */
-	bool has_remote_nbd;	  /* among them */
-	uint64_t confirmed;	  /* likewise */
-	uint64_t parts;		  /* of requests, at the last tick */
-	bool was_open, is_parked; /* its last export */
+	struct loop_task task;	/* admits connections */
+	struct look_up *naming; /* of the name for them; NULL = none runs */
+	uint64_t naming_at;	/* not before this time */
+	uint64_t serial;	/* of the last order "open" */
+	struct grants grants;	/* with a reference; no `clients` = it was never published */
+	json_t *paths;		/* as last reported */
+	bool has_remote_nbd;	/* among them */
+	uint64_t confirmed;	/* likewise */
+	uint64_t parts;		/* of requests, at the last tick */
+	bool was_open, is_parked, has_lost_close; /* its last export */
 };
 
 struct worker {

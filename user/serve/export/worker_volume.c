@@ -353,6 +353,7 @@ static void finish_export(struct worker_volume *v)
 	v->is_optional &= !v->export->accepts;
 	v->demand.was_open = v->export->accepts;
 	v->demand.is_parked = v->export->vol.is_parked;
+	v->demand.has_lost_close = volume_close_is_lost(&v->export->vol);
 	if (err)
 		snprintf(v->why, sizeof(v->why), "%s", v->export->why);
 	free(v->export);

@@ -2,6 +2,7 @@
 #include "serve/service/assignment.h"
 
 #include "base/assert.h"
+#include "base/guard.h"
 #include "base/time.h"
 
 #define FAILED_NS (250 * NS_MS) /* for a client that reconnects without a pause */
@@ -38,6 +39,8 @@ static struct assignment_effects note_end(struct assignment *a, const struct ass
 		a->open_at = now + FAILED_NS;
 	else if (e->has_device)
 		effects.reopen = REOPEN_FOR_DEVICE;
+	else if (GUARD(LOST_CLOSE_IS_REPEATED, e->has_lost_close))
+		effects.reopen = REOPEN_TO_RECOVER;
 	return effects;
 }
 

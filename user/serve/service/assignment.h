@@ -37,7 +37,7 @@ struct assignment_event {
 	} kind;
 	unsigned worker;
 	uint64_t serial;
-	bool has_failed, is_left_open, has_device;
+	bool has_failed, is_left_open, has_lost_close, has_device;
 };
 
 struct assignment_effects {

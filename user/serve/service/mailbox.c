@@ -60,6 +60,7 @@ static void take_report(struct service *s, struct service_worker *w, enum news_k
 					 .serial = news->serial,
 					 .has_failed = news->has_failed,
 					 .is_left_open = news->is_left_open,
+					 .has_lost_close = news->has_lost_close,
 					 .has_device = news->has_device};
 
 	w->heard_ns = service_now(s);

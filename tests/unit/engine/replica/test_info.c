@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What a store says to whoever asks. */
+#include "engine/core/record.h"
+#include "engine/core/use.h"
 #include "rig.h"
 
 #include <string.h>
@@ -111,17 +113,61 @@ static uint8_t ask_to_retire(struct rig *g)
 	return rig_sent(g, XBD_T_RETIRED, BOB)->s.status;
 }
 
-/* She asks for nothing for ten seconds: only then does she learn of the start. */
-static void a_store_that_starts_again_keeps_the_shard_of_an_owner_that_rests(void **state)
+/* The last use tells the administrator of an idle owner. */
+static void a_store_that_starts_again_retires_at_once(void **state)
 {
 	struct rig *g = *state;
 
 	rig_own(g, ALICE, 5, true);
 	rig_restart(g);
-	rig_pass(g, 10000 * MS);
-	assert_int_equal(ask_to_retire(g), XBD_S_BUSY);
-	rig_pass(g, 5000 * MS); /* she is gone */
 	assert_int_equal(ask_to_retire(g), XBD_S_OK);
+}
+
+static void report_use(struct rig *g, uint64_t use, uint64_t tag)
+{
+	struct xbd_send s = rig_ask(g, XBD_T_STATE, 0);
+
+	s.ver = s.ver2 = use;
+	s.commit = tag;
+	rig_send(g, ALICE, &s);
+}
+
+static void a_store_keeps_the_highest_use_of_its_volume(void **state)
+{
+	struct rig *g = *state;
+	const uint64_t tag = rec_volume_tag(&rig_state(g)->rec.volume);
+	const uint64_t closed = use_make(5, USE_CLOSED, 7);
+
+	rig_own(g, ALICE, 5, true);
+	report_use(g, closed, tag);
+	rig_silent(g); /* until it is durable */
+	fake_end_all(g->st);
+	rig_sent(g, XBD_T_STATE_R, ALICE);
+	rig_restart(g);
+	report_use(g, use_make(5, USE_OPEN, 7), tag);
+	report_use(g, use_make(6, USE_OPEN, 7), tag + 1);
+	g->taken = g->nsent;
+	rig_pass(g, GRACE);
+	rig_own(g, BOB, 6, true);
+	assert_int_equal(use_load(rig_state(g)), closed);
+}
+
+static void a_release_without_a_use_closes_unless_it_ends_maintenance(void **state)
+{
+	struct rig *g = *state;
+	struct xbd_record *rec = &g->st->state[SHARD].rec;
+
+	for (uint32_t epoch = 5; epoch <= 6; epoch++) {
+		struct xbd_send release;
+
+		rig_own(g, ALICE, epoch, true);
+		rec->epoch = epoch;
+		rec->idle_epoch = 6;
+		release = rig_ask(g, XBD_T_RELEASE, epoch);
+		rig_send(g, ALICE, &release);
+		fake_end_all(g->st);
+		assert_int_equal(use_load(rig_state(g)), use_make(5, USE_CLOSED, 0));
+	}
 }
 
 static void a_store_that_starts_again_is_no_longer_closed_to_a_new_owner(void **state)
@@ -164,7 +210,7 @@ static void a_store_that_starts_again_hears_the_release_of_an_owner_that_rested(
 	rig_restart(g);
 	rig_pass(g, GRACE);
 	rig_send(g, ALICE, &older);
-	assert_int_equal(ask_to_retire(g), XBD_S_BUSY);
+	assert_false(ask_info(g, SHARD, &a).flags & XBD_INFO_CLOSED);
 	rig_send(g, ALICE, &last);
 	assert_true(ask_info(g, SHARD, &a).flags & XBD_INFO_CLOSED);
 	assert_int_equal(ask_to_retire(g), XBD_S_OK);
@@ -293,8 +339,12 @@ int main(void)
 						rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(a_store_names_its_next_shard_and_promises_nothing,
 						rig_setup, rig_teardown),
+		cmocka_unit_test_setup_teardown(a_store_that_starts_again_retires_at_once,
+						rig_setup, rig_teardown),
+		cmocka_unit_test_setup_teardown(a_store_keeps_the_highest_use_of_its_volume,
+						rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(
-			a_store_that_starts_again_keeps_the_shard_of_an_owner_that_rests, rig_setup,
+			a_release_without_a_use_closes_unless_it_ends_maintenance, rig_setup,
 			rig_teardown),
 		cmocka_unit_test_setup_teardown(
 			a_store_that_starts_again_is_no_longer_closed_to_a_new_owner, rig_setup,

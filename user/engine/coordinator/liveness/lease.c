@@ -115,6 +115,7 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 		co_space_note_question(sh, slot, s.ver);
 		co_batch_add(sh, slot, &s);
 	} else {
+		s.ver2 = sh == sh->co->shards ? co_use_word(sh->co, USE_LEFT) : 0;
 		co_send_to(sh, bit8(slot), &s);
 	}
 }

@@ -120,6 +120,7 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 		s.body = &sync;
 		s.body_len = sizeof(sync);
 	} else if (type == XBD_T_ACCEPT) {
+		s.ver2 = sh == sh->co->shards ? co_use_word(sh->co, USE_OPEN) : 0;
 		s.body = &accept;
 		s.body_len = sizeof(accept);
 	}

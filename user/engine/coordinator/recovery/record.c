@@ -139,6 +139,7 @@ void co_record_make(struct co_shard *sh)
 	set_extent(sh, &rec);
 	rec.idle_epoch = is_idle ? sh->epoch : 0;
 	rec.idle_since = is_idle ? co_record_last_used(sh) : 0;
+	co_use_note_record(sh, is_idle);
 	if (settled) {
 		memcpy(rec.base, from->member, sizeof(rec.base));
 		rec.base_witness = from->witness;

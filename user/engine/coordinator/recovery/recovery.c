@@ -108,6 +108,7 @@ static void step_opening(struct co_shard *sh)
 		return;
 	if (!sh->recovery.first_after)
 		sh->recovery.first_after = co_record_last_used(sh);
+	co_use_read_promises(sh, co_record_last_used(sh));
 	co_report(sh, CO_EVENT_OWNED, XBD_SLOT_NONE, co_record_last_used(sh));
 	sh->phase = CO_RESOLVING;
 	co_await_tick(sh);

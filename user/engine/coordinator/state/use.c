@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "engine/coordinator/use.h"
+
+#include "base/guard.h"
+#include "base/minmax.h"
+#include "engine/coordinator/state/slots.h"
+
+void co_use_set_user(struct co *co, uint64_t user)
+{
+	XBD_ASSERT(user == use_user(user) && !co->use.epoch);
+	co->use.user = user;
+}
+
+void co_use_take(struct co *co)
+{
+	co->use.is_taken = true;
+}
+
+void co_use_end(struct co *co, bool has_clients)
+{
+	co->use.phase = GUARD(CLOSE_WITHOUT_CLIENTS, has_clients) ? USE_LEFT : USE_CLOSED;
+}
+
+/* A standby that takes over from a silent owner knows nothing of that owner's clients. */
+bool co_use_is_own(const struct co *co)
+{
+	const struct co_use *u = &co->use;
+
+	return u->is_taken || co->base.rollback_after || use_phase(u->before) == USE_CLOSED ||
+	       (u->user && u->user == use_user(u->before)) || !GUARD(ONLY_USER_CLOSES, true);
+}
+
+uint64_t co_use_word(const struct co *co, enum use_phase phase)
+{
+	const struct co_use *u = &co->use;
+
+	if (!u->epoch)
+		return GUARD(MAINTENANCE_PASSES_USE, u->found);
+	/* Without clients it may die at any time, and leaves nobody waiting. */
+	phase = u->user ? (enum use_phase)max_u64(phase, u->phase) : USE_CLOSED;
+	if (co_use_is_own(co))
+		return use_make(u->epoch, phase, u->user);
+	if (phase == USE_OPEN) /* a client may still come */
+		return use_make(u->epoch, USE_OPEN, 0);
+	return use_make(u->epoch, USE_LEFT, use_user(u->before));
+}
+
+uint64_t co_use_closing_word(const struct co *co)
+{
+	return co->use.epoch ? co_use_word(co, USE_CLOSED) : 0;
+}
+
+void co_use_read_promises(struct co_shard *sh, uint32_t last_used)
+{
+	struct co_use *u = &sh->co->use;
+
+	if (sh != sh->co->shards)
+		return;
+	FOR_BITS (i, co_slots_promised(sh))
+		u->found = max_u64(u->found, use_load(&sh->replica[i].identity.promised));
+	if (!sh->recovery.served)
+		u->before = use_judge(u->found, last_used);
+}
+
+void co_use_note_record(struct co_shard *sh, bool is_idle)
+{
+	if (sh == sh->co->shards && !is_idle)
+		sh->co->use.epoch = sh->epoch;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What an owner reports of the volume's last use: see engine/core/use.h. */
+#ifndef XBD_CO_USE_H
+#define XBD_CO_USE_H
+
+#include "engine/core/use.h"
+
+struct co;
+struct co_shard;
+
+/* Owner: state/use.c */
+struct co_use {
+	uint64_t user;	 /* 0 = this owner never has clients */
+	uint64_t found;	 /* the highest word of the stores */
+	uint64_t before; /* the use that preceded this owner; 0 = not known */
+	uint32_t epoch;	 /* of its last record that allows clients; 0 = it has made none */
+	enum use_phase phase;
+	bool is_taken;
+};
+
+/* Before the opening. Without it, the owner never has clients. */
+void co_use_set_user(struct co *co, uint64_t user);
+/* A client is served, or the operator has given up the last user. */
+void co_use_take(struct co *co);
+/* It serves no further request. */
+void co_use_end(struct co *co, bool has_clients);
+/* Once it has served: has no other user left the volume unclosed? */
+bool co_use_is_own(const struct co *co);
+/* The word that it reports now. phase: the least that it implies. */
+uint64_t co_use_word(const struct co *co, enum use_phase phase);
+/* The word after co_use_end() without clients; 0 = it has only done maintenance. */
+uint64_t co_use_closing_word(const struct co *co);
+
+/* For the coordinator itself: the promises are in, and a record is made. */
+void co_use_read_promises(struct co_shard *sh, uint32_t last_used);
+void co_use_note_record(struct co_shard *sh, bool is_idle);
+
+#endif

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Reports to the stores of the first shard that this host uses the volume, or has closed it. Unlike
+ * RELEASE, the report is acknowledged, and is valid after a fence.
+ */
+#include "engine/coordinator/use.h"
+
+#include "base/guard.h"
+#include "base/time.h"
+#include "engine/core/record.h"
+#include "volume/plan.h"
+#include "volume/private.h"
+
+#define RETRY_NS  (20 * NS_MS)
+#define REPORT_NS (300 * NS_MS)
+
+void volume_init_use(struct volume *vol)
+{
+	const struct volume_config *cfg = vol->cfg;
+	char host[VOLUME_HOST_MAX];
+
+	vol->use.has_client = false;
+	if (cfg->takes_use)
+		co_use_take(vol->co);
+	if (cfg->opener != OPEN_MAINTENANCE && !cfg->receives)
+		co_use_set_user(vol->co, use_make_user(volume_name_host(cfg->conf, host),
+						       cfg->conf->run_dir, cfg->program));
+}
+
+static void send_report(struct volume *vol)
+{
+	struct volume_use *u = &vol->use;
+	uint64_t now = volume_now(vol);
+	struct co_shard_status s;
+
+	u->send_at = now + RETRY_NS < u->until ? now + RETRY_NS : 0;
+	if (!co_shard_status(vol->co, 0, &s))
+		return;
+	for (unsigned k = 0; k < XBD_SLOTS; k++)
+		if (s.replica[k].node < vol->nnodes && !(u->confirmed >> s.replica[k].node & 1))
+			volume_co_ops.send(
+				vol, 1ull << s.replica[k].node,
+				&(struct xbd_send){.type = XBD_T_STATE,
+						   .sender = XBD_SLOT_NONE,
+						   .shard = s.id,
+						   .ver = u->reported,
+						   .ver2 = u->reported,
+						   .commit = rec_volume_tag(&vol->cfg->uuid)});
+}
+
+static void begin_report(struct volume *vol, uint64_t word)
+{
+	struct volume_use *u = &vol->use;
+
+	u->reported = word;
+	u->confirmed = 0;
+	u->until = volume_now(vol) + REPORT_NS;
+	send_report(vol);
+}
+
+bool volume_receive_use(struct volume *vol, uint8_t node, const struct xbd_msg *m)
+{
+	struct volume_use *u = &vol->use;
+	struct xbd_state st;
+
+	XBD_ASSERT(m->h.type == XBD_T_STATE_R && node < CO_NODES_MAX);
+	if (!u->reported || m->h.ver != u->reported || m->h.shard != vol->cfg->shards->id)
+		return false;
+	u->confirmed |= 1ull << node;
+	if (XBD_STATUS(m->h.stamp) != XBD_S_OK || m->h.block != m->h.shard)
+		return true;
+	memcpy(&st, m->body, sizeof(st));
+	if (2 * __builtin_popcountll(u->confirmed) > st.rec.n + rec_has_witness(&st.rec))
+		u->send_at = 0;
+	return true;
+}
+
+void volume_run_use(struct volume *vol)
+{
+	struct volume_use *u = &vol->use;
+
+	if (u->send_at && volume_now(vol) >= u->send_at)
+		send_report(vol);
+	if (u->has_client || u->is_ending || vol->cfg->receives ||
+	    !(vol->cfg->program || blk_count_clients(&vol->blk, 1)) || !co_is_serving(vol->co))
+		return;
+	u->has_client = true;
+	if (co_use_is_own(vol->co))
+		return;
+	co_use_take(vol->co);
+	begin_report(vol, co_use_word(vol->co, USE_OPEN));
+}
+
+void volume_remember_use(struct volume *vol)
+{
+	vol->use.closing = co_use_closing_word(vol->co) ?: vol->use.closing;
+}
+
+bool volume_use_is_own(const struct volume *vol)
+{
+	return co_use_is_own(vol->co);
+}
+
+void volume_leave_open(struct volume *vol)
+{
+	vol->use.clients_stay = true;
+}
+
+bool volume_close_use(struct volume *vol)
+{
+	struct volume_use *u = &vol->use;
+	bool has_clients = u->clients_stay || (vol->blk.in_flight && !vol->cfg->program);
+
+	u->is_ending = true;
+	co_use_end(vol->co, has_clients);
+	volume_remember_use(vol);
+	if (GUARD(CLOSE_WITHOUT_CLIENTS, has_clients) || !u->closing || vol->cfg->receives ||
+	    vol->cfg->opener == OPEN_MAINTENANCE || !GUARD(CLOSE_IS_ACKNOWLEDGED, true))
+		return true;
+	if (u->reported != u->closing) /* a resync may have begun another epoch */
+		begin_report(vol, u->closing);
+	return !u->send_at;
+}
+
+bool volume_close_is_lost(const struct volume *vol)
+{
+	return vol->use.closing && vol->use.reported == vol->use.closing && !vol->use.confirmed;
+}

@@ -257,6 +257,17 @@ def long_task():
     one.call("free_image", disk)
 
 
+def dead_host():
+    """Its export has never closed the disk."""
+    disk = one.call("alloc_image", 100, "raw", None, 4096)
+    two.run("sh", "-c", f"xbd export tank.{disk} --run-dir {directory}/dead >{directory}/dead.out & "
+            f"while kill -0 $! && ! grep -qs ^ready {directory}/dead.out; do sleep 0.1; done; kill -KILL $!")
+    wait_until(lambda: "has not closed it" in one.run("sh", "-c", f"xbd volume delete tank.{disk} 2>&1 || true"),
+               "xbd does not refuse the deletion")
+    renamed = one.call("rename_volume", disk, 101).split(":")[1]
+    one.call("free_image", renamed)
+
+
 def killed_guest():
     """Its host is cut off when it writes its EFI variables. It is killed, and starts on the other host."""
     disk = one.call("alloc_image", 100, "raw", None, 4096)

@@ -44,6 +44,19 @@ static int release_snapshots(struct call *c, const char *id, bool *has_rounds)
 	return code;
 }
 
+/*
+ * Kubernetes detaches a volume from a dead node only after it has given that node up. xbd reports
+ * the missing close last, so --force then overrides no other refusal. option may be NULL.
+ */
+static int delete_detached(struct call *c, const char *id, const char *option)
+{
+	int code = run_xbd(c, NULL, WORDS("volume", "delete", id, option));
+
+	if (!code || strcmp(c->xbd_code, "OWNER_SILENT"))
+		return code;
+	return run_xbd(c, NULL, WORDS("volume", "delete", id, "--force", option));
+}
+
 int controller_delete(struct call *c)
 {
 	const char *id = ((const Csi__Id *)c->request)->id;
@@ -62,9 +75,7 @@ int controller_delete(struct call *c)
 	code = release_snapshots(c, id, &has_rounds);
 	/* An interrupted deletion has no snapshots to list, and xbd checks for them too. */
 	if (!code || code == GRPC_UNAVAILABLE)
-		code = run_xbd(
-			c, NULL,
-			WORDS("volume", "delete", id, has_rounds ? "--with-snapshots" : NULL));
+		code = delete_detached(c, id, has_rounds ? "--with-snapshots" : NULL);
 	/* What is missing may be another volume, such as a parent. The next call finds out. */
 	return code == GRPC_NOT_FOUND ? GRPC_UNAVAILABLE : code;
 }

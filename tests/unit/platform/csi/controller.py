@@ -307,6 +307,17 @@ def test_attached_volume_is_not_taken_from_its_node():
     d.refuses("UNAVAILABLE", "CreateSnapshot", "would fence it", source_volume_id="far", name="s3")
 
 
+def test_volume_of_a_dead_node_is_deleted_once_it_is_detached():
+    def refusal():
+        return subprocess.run(["xbd", *CONFIG, "volume", "delete", "far"], capture_output=True, check=False).stderr
+
+    d.refuses("FAILED_PRECONDITION", "DeleteVolume", "is attached", id="far")
+    d.call("ControllerUnpublishVolume", volume_id="far", node_id="xbd/worker2")
+    wait_until(lambda: b"has not closed it" in refusal())
+    d.call("DeleteVolume", id="far")
+    d.refuses("NOT_FOUND", "ControllerGetVolume", "far", id="far")
+
+
 def test_interrupted_call_is_completed_by_its_repetition():
     os.kill(int(node_pid), signal.SIGSTOP)
     calls = [d.begin("CreateVolume", **creation("slow")) for _ in range(2)]

@@ -9,7 +9,7 @@ use JSON qw(decode_json);
 use PVE::Tools;
 use Time::HiRes qw(clock_gettime sleep CLOCK_MONOTONIC);
 
-our @EXPORT_OK = qw(list_dir program query read_file systemctl untaint wait_until xbd xbd_unlocked);
+our @EXPORT_OK = qw(list_dir program query read_file systemctl untaint wait_until xbd xbd_unlocked xbd_unused);
 
 # In seconds. Proxmox aborts a change after 60, and polls the status every 10.
 use constant { CHANGE_TIMEOUT => 45, QUERY_TIMEOUT => 8, COPY_TIMEOUT => 3600 };
@@ -57,6 +57,15 @@ my sub run ($timeout, @words) {
 
 sub xbd (@words) {
     return decode_json(run(CHANGE_TIMEOUT, 'xbd', '--json', @words));
+}
+
+# For a change of a disk whose guest Proxmox knows to be stopped, although its last host may have died without closing it.
+# xbd reports the missing close last, so --force then overrides no other refusal.
+sub xbd_unused (@words) {
+    my $result = eval { xbd(@words) };
+    return $result if $result;
+    die $@ if $error_code ne 'OWNER_SILENT';
+    return xbd(@words, '--force');
 }
 
 # For a change that may wait for a copy, and that Proxmox runs without the storage's lock.

@@ -8,7 +8,7 @@ use Digest::SHA qw(sha256_hex);
 use Fcntl qw(LOCK_EX LOCK_NB);
 
 use Xbd::Activation;
-use Xbd::Command qw(untaint xbd xbd_unlocked);
+use Xbd::Command qw(untaint xbd xbd_unlocked xbd_unused);
 use Xbd::Host;
 use Xbd::Names;
 use Xbd::Stream;
@@ -43,7 +43,7 @@ my sub delete_partial_disks ($prefix, $tag) {
     my @volumes = map { $_->{name} } xbd('volume', 'list', '--brief')->{volumes}->@*;
     for my $volume (map { /\A(\Q$prefix\Evm-[0-9]+-partial-$tag)\z/ } @volumes) {
         Xbd::Activation::close_disk($volume);
-        xbd('volume', 'delete', $volume, '--with-snapshots');
+        xbd_unused('volume', 'delete', $volume, '--with-snapshots');
     }
     return;
 }

@@ -12,7 +12,7 @@ use POSIX qw(ceil);
 use PVE::Cluster;
 
 use Xbd::Activation;
-use Xbd::Command qw(query xbd xbd_unlocked);
+use Xbd::Command qw(query xbd xbd_unlocked xbd_unused);
 use Xbd::Config;
 use Xbd::Device;
 use Xbd::Host;
@@ -284,7 +284,7 @@ sub free_image ($class, $storeid, $scfg, $volname, @) {
     my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
     lock_guest($class, $storeid, ($class->parse_volname($volname))[2], sub {
         Xbd::Activation::close_disk_and_snapshots($volume);
-        xbd('volume', 'delete', $volume, '--with-snapshots');
+        xbd_unused('volume', 'delete', $volume, '--with-snapshots');
     });
     return undef;
 }
@@ -300,7 +300,7 @@ sub create_base ($class, $storeid, $scfg, $volname, @) {
         xbd('snapshot', 'delete', "$volume\@$snap")
             if grep { $_->{name} eq $snap } xbd('snapshot', 'list', $volume)->{snapshots}->@*;
         xbd('snapshot', 'create', "$volume\@$snap");
-        xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $base));
+        xbd_unused('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $base));
         return $base;
     });
 }
@@ -312,7 +312,7 @@ sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
     return lock_guest($class, $storeid, $vmid, sub {
         my $disk = choose_name($class, $storeid, $scfg, $vmid, $name, Xbd::Names::is_exact($volname));
         Xbd::Activation::close_disk_and_snapshots($volume);
-        xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
+        xbd_unused('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
         return "$storeid:$disk";
     });
 }
@@ -349,7 +349,7 @@ sub volume_snapshot ($class, $scfg, $storeid, $volname, $snap, @) {
 sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snap, @) {
     check_writable($class, $volname);
     Xbd::Activation::close_disk(Xbd::Names::volume($storeid, $scfg, $volname));
-    xbd('snapshot', 'rollback', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap));
+    xbd_unused('snapshot', 'rollback', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap));
     return undef;
 }
 
@@ -430,7 +430,7 @@ sub volume_import ($class, $scfg, $storeid, $fh, $volname, $format, $snap = unde
         xbd('snapshot', 'create', "$volume\@" . Xbd::Names::TEMPLATE_SNAPSHOT()) if $is_base;
         return lock_guest($class, $storeid, $vmid, sub {
             my $disk = choose_import_name($class, $storeid, $scfg, $volname, $is_exact, $allow_rename);
-            xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
+            xbd_unused('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
             return "$storeid:$disk";
         });
     };

@@ -325,14 +325,31 @@ static void change_key(void)
 	conf_set(&world.conf, "export.volume_key_command", key, NULL, 0);
 }
 
+/* The first letter decides on which page of a list it is. */
 static void rename_volume(unsigned v)
 {
-	const char *name = format("v%u-%u", v, m.serial++);
+	const char *name = format("%c%u-%u", 'a' + random_below(26), v, m.serial++);
 
 	close_volume(m.export[v]);
 	if (has_succeeded(run(format("volume rename %s %s", m.name[v], name))))
 		m.name[v] = name;
 	m.export[v] = open_volume(NODES_MAX + 1, m.name[v]);
+}
+
+/* The timer drops the volumes that it takes for deleted from their schedule. */
+static void rename_between_pages(unsigned v)
+{
+	struct command *c = script_start(NODES_MAX, "backup run --due");
+	struct process *reader = script_run_until(c, "page volume");
+
+	if (reader) {
+		rename_volume(v);
+		count_event("renames between pages");
+		process_resume(reader);
+	}
+	command_await(c);
+	if (!strstr(run("backup list")->process->output[0].bytes, format("\"%s\"", m.name[v])))
+		violation("schedule-lost", "volume %s has no schedule any more", m.name[v]);
 }
 
 static bool has_stopped_run(void)
@@ -365,6 +382,8 @@ static void take_step(void)
 		change_key();
 	} else if (choice < 88 && !has_stopped_run()) { /* that may have opened the volume */
 		rename_volume(v);
+	} else if (choice >= 95 && world.page_keys && !has_stopped_run()) {
+		rename_between_pages(v);
 	} else if (choice < 91) {
 		(void)run(format("volume resize %s --size %uM --thin", m.name[v], 2 + m.serial++));
 	} else {
@@ -388,6 +407,8 @@ static void create_volumes(void)
 				  has(WITH_ENCRYPTION) ? " --encrypt" : ""));
 		m.export[v] = open_volume(NODES_MAX + 1, m.name[v]);
 	}
+	if (world.page_keys)
+		run_surely("setup", "volume create other --size 1M --replicas 1 --thin");
 	run_surely("setup", format("backup add v0%s --to /nas --full-every %u --retain %u",
 				   m.members > 1 ? " v1" : "", m.full_every, m.retain));
 	write_blocks(12);

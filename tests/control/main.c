@@ -20,7 +20,7 @@
 #define USAGE                                                                                      \
 	"usage: sim [--first SEED] [--seeds N] [--seed SEED] [--jobs N] [-v]\n"                    \
 	"           [--with FEATURE,...] [--without FEATURE,...]\n"                                \
-	"           [--ablate RULE] [--must-find RULE [--kind VIOLATION]]\n"                       \
+	"           [--ablate RULE] [--must-find GUARD [--kind VIOLATION]]\n"                      \
 	"       sim --play [--only TITLE] [--seeds N] [--ablate GUARD] [-v] FILE...\n"             \
 	"features: faults (all of them)"
 
@@ -244,7 +244,7 @@ static int find_ablated_rule(void)
 			printf("seed %lu fails only without %s\n", seed, options.must_find);
 			return 0;
 		}
-		ablate_by_name(options.must_find);
+		guard_switch_off(options.must_find);
 	}
 	printf("no seed needs %s\n", options.must_find);
 	return 1;
@@ -379,7 +379,9 @@ static void parse_options(int argc, char **argv)
 	}
 	if (options.plays != (optind < argc))
 		fail_usage();
-	if (!options.plays && options.ablated && !ablate_by_name(options.ablated))
+	if (options.must_find)
+		guard_switch_off(options.must_find);
+	else if (!options.plays && options.ablated && !ablate_by_name(options.ablated))
 		fail_usage();
 }
 

@@ -10,7 +10,7 @@ control_sim_src = files('client.c', 'command.c', 'faults.c', 'holds.c', 'main.c'
     'mirror/sites.c', 'port.c', 'script/clients.c', 'script/cluster.c', 'script/commands.c', 'script/play.c',
     'script/backups.c', 'script/service.c', 'backups.c', 'seam/nas.c',
     'service/guests.c', 'service/link.c', 'service/operator.c', 'service/systemd.c',
-    'space.c', 'seam/ballast.c', 'seam/passing.c', 'seam/shmem.c',
+    'space.c', 'seam/ballast.c', 'seam/pages.c', 'seam/passing.c', 'seam/shmem.c',
     'servers.c', 'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
     'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/process.c', 'seam/system.c', 'seam/without.c')
 replaced = custom_target('replaced', input: control_sim_src, output: 'replaced.txt', capture: true,
@@ -39,6 +39,7 @@ test('control plane simulator', by_length, args: [control_sim, '--seeds', '100|3
 foreach t : [['O1_CHECK_LOCKED', 'snapshot-lost', 'snapshot,delete'],
         ['O2_RESTORE', 'wrong-volume', 'restore,rename,create,export'],
         ['O2_RESTORE', 'retention', 'restore,manager,schedule'],
+        ['LIST_ONE_REVISION', 'schedule-lost', 'backups'],
         ['O3_BALANCE', 'endless-moves', 'rebalance'],
         ['O9_RESERVE', 'takes-reserve', 'full'],
         ['O9_ROOM', 'takes-promise', 'full'],
@@ -67,7 +68,7 @@ test('control plane simulator, backups', by_length,
 test('control plane simulator, mirror', by_length,
     args: [control_sim, '--with', 'mirror', '--seeds', '80|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
 
-foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
+foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 'lists', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
         'mirror_roles', 'mirror_requests',
         'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',

@@ -251,5 +251,7 @@ void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without)
 void scenario_run(uint64_t seed, uint64_t with, uint64_t without)
 {
 	scenario_prepare(seed, with, without);
+	world.page_keys = seed % 2 ? 0 : 1 + (unsigned)(seed / 2 % 2);
+	world.compaction = 100;
 	process_run_all(process_spawn(META_SERVER, direct, NULL));
 }

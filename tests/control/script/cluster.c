@@ -315,6 +315,12 @@ const char *play_delay(struct statement *s)
 	return SCRIPT_OK;
 }
 
+const char *play_pages(struct statement *s)
+{
+	world.page_keys = (unsigned)take_number(s);
+	return SCRIPT_OK;
+}
+
 const char *play_advance(struct statement *s)
 {
 	struct machine *m = &world.machine[take_machine(s)];

@@ -142,16 +142,25 @@ static void resume(const struct command *c)
 		process_resume(*find_stopped(c));
 }
 
+struct process *script_run_until(struct command *c, const char *step)
+{
+	const uint64_t end = world.now + SCRIPT_LIMIT_NS;
+
+	trap = (typeof(trap)){.command = c, .pattern = step, .waiter = task_current()};
+	while (!trap.caught && is_running(c) && world.now <= end)
+		task_wait(world.now + NS_S);
+	trap.command = NULL;
+	return trap.caught;
+}
+
 const char *play_at(struct statement *s)
 {
 	struct command *c = take_job(s);
 
-	trap = (typeof(trap)){.command = c, .pattern = s->rest, .waiter = task_current()};
 	resume(c);
-	for (uint64_t end = world.now + SCRIPT_LIMIT_NS; !trap.caught; task_wait(world.now + NS_S))
-		if (!is_running(c) || world.now > end)
-			script_fail("it does not get there: %s", command_errors(c));
-	*find_stopped(c) = trap.caught;
+	*find_stopped(c) = script_run_until(c, s->rest);
+	if (!*find_stopped(c))
+		script_fail("it does not get there: %s", command_errors(c));
 	return SCRIPT_OK;
 }
 

@@ -24,7 +24,7 @@
 	X(without) X(divide) X(members) X(damage) X(renames) X(roster) \
 	X(format) X(garble) X(node) X(strew) X(program) \
 	X(service) X(guest) X(remote) X(get) X(put) X(await) X(leave) X(size) \
-	X(slay) X(detach) X(nas) X(backups) X(days)
+	X(pages) X(slay) X(detach) X(nas) X(backups) X(days)
 /* clang-format on */
 
 struct statement {
@@ -50,6 +50,9 @@ void **script_variable(const char *kind, const char *name);
 
 /* commands.c */
 struct command *script_start(unsigned host, const char *line);
+/* Lets it run until one of its processes reaches the step. Returns that, stopped; NULL = none has.
+ */
+struct process *script_run_until(struct command *c, const char *step);
 /* Waits for its end, and returns its result. */
 const char *script_await(struct command *c);
 

@@ -4,31 +4,11 @@
 
 #include "base/error.h"
 #include "sys/config/uuid.h"
-#include "control/meta/backend.h"
 #include "control/meta/lock.h"
-#include "seam.h"
+#include "metadata.h"
 
-#define KEYS_MAX 256u
-#define TTL_NS	 (META_LOCK_TTL_S * NS_S)
-#define VOLUME	 "volume/"
-
-struct lease {
-	uint64_t expires;
-};
-
-struct entry {
-	const char *key, *text; /* no text: deleted */
-	uint64_t version;
-	struct lease *lease; /* of a lock */
-	struct volume_record volume;
-	bool ends_transaction;
-};
-
-/* Sorted by key. */
-struct table {
-	struct entry at[KEYS_MAX];
-	unsigned n;
-};
+#define TTL_NS (META_LOCK_TTL_S * NS_S)
+#define VOLUME "volume/"
 
 struct session {
 	const struct process *owner;
@@ -37,6 +17,7 @@ struct session {
 	struct lease *lease;
 	bool has_lost_lease, has_watched;
 	uint64_t changed, relayed;
+	struct table *pinned;
 	struct task *watcher;
 	struct session *next_watcher;
 };
@@ -284,28 +265,27 @@ static int get(void *ctx, const char *key, char **text, uint64_t *version, char 
 	return 0;
 }
 
-static int scan(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
-		size_t why_size)
+static int read_page(void *ctx, struct meta_cursor *c, meta_found_fn *found, void *arg, char *why,
+		     size_t why_size)
 {
-	int err = reach_at(ctx, "scan", prefix, why, why_size);
-	size_t len = strlen(prefix), n = server.records.n;
-	struct entry all[KEYS_MAX]; /* `found` may wait */
+	struct session *s = ctx;
 
-	memcpy(all, server.records.at, n * sizeof(*all));
-	for (const struct entry *e = all; !err && e < all + n; e++)
-		if (!strncmp(e->key, prefix, len) && e->key[len] == '/')
-			err = found(arg, e->key, e->text, e->version);
-	return err;
-}
-
-static int add_name(void *names, const char *key, const char *text, uint64_t version)
-{
-	return json_array_append_new(names, json_string(strchr(key, '/') + 1));
+	pages_announce(c);
+	return reach(s, why, why_size)
+		       ?: pages_read(&server.records, server.revision + 1, &s->pinned, c, found,
+				     arg);
 }
 
 static int list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
 {
-	return scan(ctx, prefix, add_name, names, why, why_size);
+	int err = reach_at(ctx, "scan", prefix, why, why_size);
+	size_t len = strlen(prefix);
+
+	for (const struct entry *e = server.records.at; e < server.records.at + server.records.n;
+	     e++)
+		if (!err && starts_with(e->key, prefix) && e->key[len] == '/')
+			err = json_array_append_new(names, json_string(e->key + len + 1));
+	return err;
 }
 
 static int renew_locks(void *ctx, char *why, size_t why_size)
@@ -492,7 +472,7 @@ REPLACE_DATA(meta_backend_etcd) = {
 	.get = get,
 	.transact = transact,
 	.list = list,
-	.scan = scan,
+	.read_page = read_page,
 	.lock = lock,
 	.list_locks = list_locks,
 	.renew_locks = renew_locks,

@@ -79,6 +79,8 @@ struct world {
 	struct machine machine[MACHINES];
 	unsigned loss, duplication, uncertainty; /* per mille */
 	unsigned meta_latency_us;
+	unsigned page_keys;  /* volumes in a reply of the metadata server; 0 = all */
+	unsigned compaction; /* per mille of the pages at an earlier revision */
 	void (*on_write)(const struct xbd_uuid *volume, const struct store_op *op); /* or NULL */
 };
 

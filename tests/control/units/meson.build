@@ -10,6 +10,8 @@ foreach t : [
         'needs': 'FILE_REDO REDO_BEGUN REDO_SAME_TEXT REDO_NOT_OVERTAKEN FILE_LOCK_HELD FILE_NEW_VERSION'},
     {'test': 'control/meta/test_copy', 'files': ['control/meta/copy', 'control/meta/file_txn'], 'with': meta,
         'link': '-Wl,--wrap=meta_cluster_get', 'needs': 'COPY_KEEPS_TARGET FILE_FROZEN'},
+    {'test': 'control/meta/test_scan', 'files': ['control/meta/file_scan', 'control/meta/scan'], 'with': meta,
+        'link': '-Wl,--wrap=etcd_client_call,--wrap=file_get', 'needs': 'FILE_LIST_STABLE LIST_ONE_REVISION'},
     {'test': 'control/meta/test_etcd_lock', 'files': ['control/meta/etcd_lock', 'control/meta/etcd_txn'], 'with': meta,
         'link': '-Wl,--wrap=etcd_client_call',
         'needs': 'ETCD_LEASE_LOST ETCD_LOCK_TAKEN ETCD_COMPARES_LOCK ETCD_HAS_LEASE'},

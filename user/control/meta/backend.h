@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/name.h"
 #include "control/meta/meta.h"
@@ -62,6 +63,21 @@ struct meta_txn {
 /* The text is borrowed. */
 typedef int meta_found_fn(void *arg, const char *key, const char *text, uint64_t version);
 
+#define META_CURSOR_MAX 1024u /* somebody else may have put a key that is no record */
+
+/* How far a list has been read. */
+struct meta_cursor {
+	const char *const *keys;     /* those that are left, up to NULL; a kind ends with a slash */
+	char after[META_CURSOR_MAX]; /* the last key that was read of the first kind; "" = none */
+	uint64_t revision;	     /* 0 = the newest: a backend sets it if a page follows */
+	size_t page_keys;	     /* for the backend */
+};
+
+static inline bool meta_is_kind(const char *key)
+{
+	return key[strlen(key) - 1] == '/';
+}
+
 struct meta_backend_ops {
 	/* place: what follows the scheme. On failure why gets one line. */
 	int (*open)(void **ctx, const char *place, const struct meta_options *o, char *why,
@@ -77,15 +93,16 @@ struct meta_backend_ops {
 	int (*transact)(void *ctx, struct meta_txn *t, char *why, size_t why_size);
 	/* Appends the names below prefix ("node") to an array, sorted. */
 	int (*list)(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size);
-	/* As `list` and a `get` for each, in fewer round trips. May be NULL. */
-	int (*scan)(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
-		    size_t why_size);
-	/* As `scan` for the keys from `first` to `last`, with NULL for their texts. May be NULL. */
+	/*
+	 * Reads some records as they were at c->revision, those of a kind in the order of their
+	 * names, and advances the cursor. -ESTALE: that revision cannot be read any more.
+	 */
+	int (*read_page)(void *ctx, struct meta_cursor *c, meta_found_fn *found, void *arg,
+			 char *why, size_t why_size);
+	/* The keys from `first` to `last` at one revision, with NULL for their texts. May be NULL.
+	 */
 	int (*scan_versions)(void *ctx, const char *first, const char *last, meta_found_fn *found,
 			     void *arg, char *why, size_t why_size);
-	/* As `scan` for a list that ends with NULL: keys, and kinds with a slash. May be NULL. */
-	int (*scan_list)(void *ctx, const char *const *keys, meta_found_fn *found, void *arg,
-			 char *why, size_t why_size);
 	/* As in lock.h; a NULL text releases the lock. All three are NULL if it is read-only. */
 	int (*lock)(void *ctx, const char *name, const char *text, char *why, size_t why_size);
 	int (*list_locks)(void *ctx, json_t *texts, char *why, size_t why_size);

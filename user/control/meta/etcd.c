@@ -130,7 +130,7 @@ static int scan_pair(struct etcd *e, const char *key, const json_t *pair, uint64
 }
 
 /* Records are mostly small. If a large page fails, it may have been too long for a reply. */
-static int read_page(struct etcd *e, json_t *request, size_t *limit, json_t **answer)
+static int read_range(struct etcd *e, json_t *request, size_t *limit, json_t **answer)
 {
 	int err;
 
@@ -147,85 +147,96 @@ static int read_page(struct etcd *e, json_t *request, size_t *limit, json_t **an
 	return err;
 }
 
-static int etcd_scan(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
-		     size_t why_size)
+/* Leaves the cursor after the last of them. */
+static int scan_pairs(struct etcd *e, const json_t *range, struct meta_cursor *c,
+		      meta_found_fn *found, void *arg)
 {
-	struct etcd *e = begin_call(ctx, why, why_size);
-	json_t *request = pack_range(e, prefix), *pair;
-	size_t i, len, limit = strcmp(prefix, "volume") ? 0 : e->volume_page;
+	size_t skip = strlen(e->prefix), len;
 	int err = 0;
 
-	limit = limit ?: SCAN_KEYS;
+	FOR_ITEMS (pair, json_object_get(range, "kvs")) {
+		char *key = err ? NULL : etcd_unpack_bytes(json_object_get(pair, "key"), &len);
 
-	for (bool more = true; more && !err;) {
-		json_t *answer = NULL;
-
-		err = read_page(e, request, &limit, &answer);
-		more = json_is_true(json_object_get(answer, "more"));
-		json_array_foreach(json_object_get(answer, "kvs"), i, pair)
-		{
-			char *key =
-				err ? NULL : etcd_unpack_bytes(json_object_get(pair, "key"), &len);
-
-			if (!key || len <= strlen(e->prefix) + strlen(prefix)) {
-				err = err ? err : -ENOMEM;
-			} else {
-				err = scan_pair(e, key + strlen(e->prefix), pair,
-						revision_of(answer), found, arg);
-				/* with its NUL: the first key after it */
-				json_object_set_new(request, "key", etcd_pack_bytes(key, len + 1));
-			}
-			free(key);
+		if (key && len > skip) {
+			err = scan_pair(e, key + skip, pair, c->revision, found, arg);
+			snprintf(c->after, sizeof(c->after), "%s", key + skip);
+		} else {
+			err = err ?: -ENOMEM;
 		}
-		json_decref(answer);
+		free(key);
 	}
-	if (!strcmp(prefix, "volume"))
-		e->volume_page = limit;
-	json_decref(request);
 	return err;
 }
 
-static json_t *pack_reads(const struct etcd *e, const char *const *keys)
+static json_t *pack_read(const struct etcd *e, const char *key, uint64_t revision)
 {
-	json_t *reads = json_array();
 	struct key kind;
+	json_t *request;
 
-	for (; *keys; keys++) {
-		snprintf(kind.text, sizeof(kind.text), "%.*s", (int)strcspn(*keys, "/"), *keys);
-		if (json_array_append_new(reads,
-					  json_pack("{s:o}", "request_range",
-						    strchr(*keys, '/')
-							    ? pack_range(e, kind.text)
-							    : json_pack("{s:o}", "key",
-									pack_key(e, *keys, ""))))) {
-			json_decref(reads);
-			return NULL;
-		}
-	}
-	return json_pack("{s:o}", "success", reads);
+	snprintf(kind.text, sizeof(kind.text), "%.*s", (int)strlen(key) - 1, key);
+	request = meta_is_kind(key) ? pack_range(e, kind.text)
+				    : json_pack("{s:o}", "key", pack_key(e, key, ""));
+	if (!json_object_set_new(request, "revision", etcd_pack_number(revision)))
+		return request;
+	json_decref(request);
+	return NULL;
 }
 
-static int etcd_scan_list(void *ctx, const char *const *keys, meta_found_fn *found, void *arg,
+/* With its NUL, a key is the first one after itself. */
+static json_t *pack_successor(const struct etcd *e, const char *key)
+{
+	char text[sizeof(e->prefix) + META_CURSOR_MAX];
+
+	return etcd_pack_bytes(text,
+			       (size_t)snprintf(text, sizeof(text), "%s%s", e->prefix, key) + 1);
+}
+
+static int read_next_of_kind(struct etcd *e, struct meta_cursor *c, meta_found_fn *found, void *arg)
+{
+	json_auto_t *request = pack_read(e, *c->keys, c->revision), *answer = NULL;
+	size_t *limit = strcmp(*c->keys, "volume/") ? &c->page_keys : &e->volume_page;
+	int err;
+
+	*limit = *limit ?: SCAN_KEYS;
+	if (*c->after && json_object_set_new(request, "key", pack_successor(e, c->after)))
+		return -ENOMEM;
+	err = read_range(e, request, limit, &answer);
+	c->revision = c->revision ?: revision_of(answer);
+	err = err ?: scan_pairs(e, answer, c, found, arg);
+	if (!json_is_true(json_object_get(answer, "more"))) {
+		c->keys++;
+		c->after[0] = 0;
+	}
+	return err;
+}
+
+static int read_rest(struct etcd *e, struct meta_cursor *c, meta_found_fn *found, void *arg)
+{
+	json_auto_t *reads = json_array(), *answer = NULL;
+	int err;
+
+	for (; *c->keys; c->keys++)
+		if (json_array_append_new(reads, json_pack("{s:o}", "request_range",
+							   pack_read(e, *c->keys, c->revision))))
+			return -ENOMEM;
+	err = call_etcd(e, "kv/txn", json_pack("{s:O}", "success", reads), &answer);
+	c->revision = c->revision ?: revision_of(answer);
+	FOR_ITEMS (reply, json_object_get(answer, "responses"))
+		err = err ?: scan_pairs(e, json_object_get(reply, "response_range"), c, found, arg);
+	return err;
+}
+
+/* Volumes need pages. Other kinds fit into one reply, which saves round trips if there are more. */
+static int etcd_read_page(void *ctx, struct meta_cursor *c, meta_found_fn *found, void *arg,
 			  char *why, size_t why_size)
 {
 	struct etcd *e = begin_call(ctx, why, why_size);
-	json_auto_t *answer = NULL;
-	size_t skip = strlen(e->prefix), len;
-	int err = call_etcd(e, "kv/txn", pack_reads(e, keys), &answer);
+	const bool is_paged =
+		!strcmp(*c->keys, "volume/") || (!c->keys[1] && meta_is_kind(*c->keys));
+	int err = (is_paged ? read_next_of_kind : read_rest)(e, c, found, arg);
 
-	FOR_ITEMS (reply, json_object_get(answer, "responses"))
-		FOR_ITEMS (pair, json_object_get(json_object_get(reply, "response_range"), "kvs")) {
-			char *key =
-				err ? NULL : etcd_unpack_bytes(json_object_get(pair, "key"), &len);
-
-			if (key && len > skip)
-				err = scan_pair(e, key + skip, pair, revision_of(answer), found,
-						arg);
-			else
-				err = err ?: -ENOMEM;
-			free(key);
-		}
-	return err;
+	/* etcd refuses a revision that it has compacted, or that a restore has taken back. */
+	return err == -EIO && c->revision ? -ESTALE : err;
 }
 
 static int etcd_scan_versions(void *ctx, const char *first, const char *last, meta_found_fn *found,
@@ -294,9 +305,8 @@ const struct meta_backend_ops meta_backend_etcd = {
 	.get = etcd_get,
 	.transact = etcd_transact,
 	.list = etcd_list,
-	.scan = etcd_scan,
+	.read_page = etcd_read_page,
 	.scan_versions = etcd_scan_versions,
-	.scan_list = etcd_scan_list,
 	.lock = etcd_lock,
 	.list_locks = etcd_list_locks,
 	.renew_locks = etcd_renew_locks,

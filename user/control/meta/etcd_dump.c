@@ -32,6 +32,10 @@ int etcd_dump(struct etcd_client *c, json_t *dump, char *why, size_t why_size)
 		err = etcd_client_call(c, &call, why, why_size);
 		more = json_is_true(json_object_get(call.answer, "more"));
 		pairs = json_object_get(call.answer, "kvs");
+		if (!err && !json_object_get(range, "revision") &&
+		    json_object_set_new(range, "revision",
+					etcd_pack_number(revision_of(call.answer))))
+			err = text_why(why, why_size, -ENOMEM, "out of memory");
 		for (size_t i = 0; !err && i < json_array_size(pairs); i++)
 			if (!add_pair(dump, json_array_get(pairs, i), range))
 				err = text_why(why, why_size, -ENOMEM, "out of memory");

@@ -69,7 +69,7 @@ static int is_record(const struct dirent *e)
 	return e->d_name[0] != '.';
 }
 
-static int file_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
+int file_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
 {
 	struct file_meta *fm = ctx;
 	struct dirent **entry = NULL;
@@ -127,6 +127,7 @@ const struct meta_backend_ops meta_backend_file = {
 	.get = file_get,
 	.transact = file_transact,
 	.list = file_list,
+	.read_page = file_read_page,
 	.lock = file_lock,
 	.list_locks = file_list_locks,
 	.renew_locks = file_renew_locks,

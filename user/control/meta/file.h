@@ -8,9 +8,16 @@
 struct file_meta {
 	int dir; /* fd */
 	bool this_place;
-	json_t *locks; /* as in file_lock.h; NULL before the first */
+	bool has_hung_writer; /* the last list did not get the lock in time */
+	json_t *locks;	      /* as in file_lock.h; NULL before the first */
 	char place[256];
 };
+
+/* file.c, file_scan.c: as in struct meta_backend_ops. One page has all records. */
+
+int file_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size);
+int file_read_page(void *ctx, struct meta_cursor *c, meta_found_fn *found, void *arg, char *why,
+		   size_t why_size);
 
 /* file_record.c */
 

@@ -323,33 +323,6 @@ int meta_volume_expect(struct meta *m, const char *name, uint64_t version)
 	return make_key(m, key, "volume", name) ?: meta_add_step(m, key, step, NULL);
 }
 
-struct scan {
-	meta_found_fn *found;
-	void *arg;
-};
-
-/* A record of a list may be deleted by another host before it is read. */
-static int scan_one(struct meta *m, const char *key, void *arg)
-{
-	const struct scan *s = arg;
-	uint64_t version;
-	char *text;
-	int err = meta_get_optional(m, key, &text, &version);
-
-	if (text)
-		err = s->found(s->arg, key, text, version);
-	free(text);
-	return err;
-}
-
-int meta_scan(struct meta *m, const char *kind, meta_found_fn *found, void *arg)
-{
-	m->why[0] = 0;
-	if (m->ops->scan)
-		return m->ops->scan(m->ctx, kind, found, arg, m->why, sizeof(m->why));
-	return meta_visit_all(m, kind, scan_one, &(struct scan){found, arg});
-}
-
 void *meta_list_add(struct meta_list *l, size_t size)
 {
 	if (l->n + 1 >= l->room) {

@@ -42,8 +42,14 @@ int meta_bad_record(struct meta *m, const char *key, int err);
 typedef int meta_visit_fn(struct meta *m, const char *key, void *arg);
 int meta_visit(struct meta *m, const char *kind, const char *name, meta_visit_fn *visit, void *arg);
 int meta_visit_all(struct meta *m, const char *kind, meta_visit_fn *visit, void *arg);
-/* Calls `found` for each record of a kind, in the order of their names, until it fails. */
+/* Calls `found` for each record of a kind, in the order of their names, until it fails. All are of
+ * one revision, unlike those of meta_visit_all. */
 int meta_scan(struct meta *m, const char *kind, meta_found_fn *found, void *arg);
+/* The same for several keys and kinds, as in struct meta_cursor. */
+int meta_scan_keys(struct meta *m, const char *const *keys, meta_found_fn *found, void *arg);
+/* Keep records in a JSON array, until their list is known to be complete. */
+meta_found_fn meta_records_add;
+int meta_records_report(const json_t *records, meta_found_fn *found, void *arg);
 /* What a scan has collected. */
 struct meta_list {
 	struct meta *m;

@@ -72,11 +72,30 @@ static int snapshot_list(void *ctx, const char *prefix, json_t *names, char *why
 	return 0;
 }
 
+static int snapshot_read_page(void *ctx, struct meta_cursor *c, meta_found_fn *found, void *arg,
+			      char *why, size_t why_size)
+{
+	const char *wanted = *c->keys++, *key;
+	const bool is_kind = meta_is_kind(wanted);
+	const size_t len = strlen(wanted);
+	json_t *text;
+	int err = 0;
+
+	json_object_foreach(ctx, key, text)
+	{
+		if (!err && json_is_string(text) && !strncmp(key, wanted, len) &&
+		    (is_kind ? !text_name(key + len, "name", NULL, 0) : !key[len]))
+			err = found(arg, key, json_string_value(text), 1);
+	}
+	return err;
+}
+
 static const struct meta_backend_ops snapshot_ops = {
 	.close = snapshot_close,
 	.get = snapshot_get,
 	.transact = snapshot_transact,
 	.list = snapshot_list,
+	.read_page = snapshot_read_page,
 };
 
 bool meta_is_snapshot(const struct meta *m)
@@ -100,29 +119,35 @@ static int wrap_records(struct meta **out, json_t *records, const char *place)
 	return 0;
 }
 
+struct taking {
+	struct meta *m;
+	json_t *records;
+};
+
+static int add_record(void *taking, const char *key, const char *text, uint64_t version)
+{
+	const struct taking *t = taking;
+
+	if (json_object_set_new(t->records, key, json_string(text)))
+		return meta_fail(t->m, -XBD_ECORRUPT, "%s/%s is not valid UTF-8", t->m->place, key);
+	return 0;
+}
+
 static int take_record(struct meta *m, const char *key, void *records)
 {
 	uint64_t version;
 	char *text;
 	int err = meta_get_optional(m, key, &text, &version);
 
-	if (text && json_object_set_new(records, key, json_string(text)))
-		err = meta_fail(m, -XBD_ECORRUPT, "%s/%s is not valid UTF-8", m->place, key);
+	if (text)
+		err = add_record(&(struct taking){m, records}, key, text, version);
 	free(text);
 	return err;
 }
 
-static int add_record(void *records, const char *key, const char *text, uint64_t version)
+static int take_list(struct meta *m, const char *const *keys, json_t *records)
 {
-	return json_object_set_new(records, key, json_string(text)) ? -EILSEQ : 0;
-}
-
-/* Only the slower way names a record that is not text. */
-static int take_all(struct meta *m, const char *kind, json_t *records)
-{
-	int err = meta_scan(m, kind, add_record, records);
-
-	return err == -EILSEQ ? meta_visit_all(m, kind, take_record, records) : err;
+	return meta_scan_keys(m, keys, add_record, &(struct taking){m, records});
 }
 
 /* Without the number, so that not every change of the cluster rewrites all cached copies. */
@@ -135,26 +160,10 @@ static int take_renames(struct meta *m, json_t *records)
 	r.at.number = 0;
 	memset(r.at.stamp, 0, sizeof(r.at.stamp));
 	text = meta_revision_encode(&r.at);
-	err = err ?: text ? add_record(records, META_KEY_REVISION, text, 0) : -ENOMEM;
+	err = err
+		      ?: text ? add_record(&(struct taking){m, records}, META_KEY_REVISION, text, 0)
+			      : -ENOMEM;
 	free(text);
-	return err;
-}
-
-/* keys: as for scan_list. */
-static int take_list(struct meta *m, const char *const *keys, json_t *records)
-{
-	char kind[META_KEY_MAX];
-	int err = !m->ops->scan_list ? -EILSEQ
-				     : m->ops->scan_list(m->ctx, keys, add_record, records, m->why,
-							 sizeof(m->why));
-
-	if (err != -EILSEQ)
-		return err;
-	for (err = 0; !err && *keys; keys++) {
-		snprintf(kind, sizeof(kind), "%.*s", (int)strcspn(*keys, "/"), *keys);
-		err = strchr(*keys, '/') ? take_all(m, kind, records)
-					 : take_record(m, kind, records);
-	}
 	return err;
 }
 
@@ -206,18 +215,18 @@ bool meta_snapshot_equal(const struct meta *a, const struct meta *b)
 	return json_equal(a->ctx, b->ctx);
 }
 
+/* All at one revision: after a restore, a schedule or grant without its volume would be dropped. */
 static int take_cluster(struct meta *m, json_t *records)
 {
-	static const char *const rest[] = {
-		"node/",	  META_KEY_NETWORKS, META_KEY_SITES, META_KEY_CLIENTS,
-		META_KEY_BACKUPS, "again",	     "cluster",	     NULL};
-	int err = take_record(m, META_KEY_REVISION, records) ?: take_all(m, "volume", records);
+	static const char *const keys[] = {
+		"volume/",	  META_KEY_REVISION, "node/", META_KEY_NETWORKS, META_KEY_SITES,
+		META_KEY_CLIENTS, META_KEY_BACKUPS,  "again", "cluster",	 NULL};
 
-	return err ?: take_list(m, rest, records);
+	return take_list(m, keys, records);
 }
 
-/* In this order, whatever is changed meanwhile, no record is older than the revision, and the nodes
- * and shard numbers of all volumes are there. */
+/* One volume is read in an order in which its record is no older than the renames, and its nodes
+ * are there. */
 int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out)
 {
 	struct meta *snapshot = NULL;

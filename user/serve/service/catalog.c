@@ -101,6 +101,7 @@ static int read_changed(struct catalog *c)
 {
 	json_auto_t *versions = NULL, *changed = json_array();
 	int err = meta_list_versions(c->meta, "volume", "", "~", &versions);
+	bool is_torn = false;
 	const char *name;
 	json_t *version;
 
@@ -116,9 +117,15 @@ static int read_changed(struct catalog *c)
 	c->offered = c->offered ?: json_object();
 	forget_others(c, versions);
 	err = 0;
-	for (size_t i = 0; !err && i < json_array_size(changed); i++)
-		err = read_one(c, json_string_value(json_array_get(changed, i)));
-	return err;
+	for (size_t i = 0; !err && i < json_array_size(changed); i++) {
+		name = json_string_value(json_array_get(changed, i));
+		err = read_one(c, name);
+		is_torn |=
+			meta_find_version(c->versions, name) != meta_find_version(versions, name);
+	}
+	if (!err && is_torn) /* a volume may now have a name that the list lacks */
+		err = read_all(c, c->meta);
+	return err == -XBD_ECORRUPT ? 0 : err;
 }
 
 /* A rename changes only volumes, and the list of renames. */

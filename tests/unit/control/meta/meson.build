@@ -27,5 +27,7 @@ test('meta-unknown-fields', find_program('commands_keep_unknown_fields'), args: 
     timeout: 120)
 test('meta-etcd-lock', executable('test_meta_etcd_lock', 'test_etcd_lock.c', include_directories: inc,
     link_args: '-Wl,--wrap=etcd_client_call', dependencies: [meta, dep_cmocka]), suite: 'unit')
+test('meta-scan', executable('test_meta_scan', 'test_scan.c', include_directories: inc,
+    link_args: '-Wl,--wrap=etcd_client_call,--wrap=file_get', dependencies: [meta, dep_cmocka]), suite: 'unit')
 test('meta-holder', executable('test_meta_holder', 'test_holder.c', include_directories: inc,
     dependencies: [meta, dep_cmocka]), suite: 'unit', timeout: 120)

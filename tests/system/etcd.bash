@@ -20,6 +20,7 @@ make_certificates() {
 	"${new[@]}" -subj /O=xbd -keyout "$tmp/host.key" -out "$tmp/host.new" -CA "$tmp/ca.new" -CAkey "$tmp/ca.key" \
 		-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:198.18.0.1,IP:198.18.0.2,IP:198.18.0.3 \
 		2>"$tmp/said" || fail "$(cat "$tmp/said")"
+	chmod 600 "$tmp/host.new"
 	cat "$tmp/host.key" >>"$tmp/host.new"
 	mv "$tmp/host.new" "$tmp/host.pem"
 	mv "$tmp/ca.new" "$tmp/ca.pem"

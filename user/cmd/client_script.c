@@ -6,8 +6,6 @@
 #include <isa-l/crc.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/json_items.h"
 #include "base/json_text.h"
@@ -127,18 +125,6 @@ static void print_nbd_script(const struct script *s)
 	fprintf(s->f, "'\n%s", script_nbd);
 }
 
-/* The shell has created the file of a redirection with its umask, which is usually 022. */
-static void make_output_private(void)
-{
-	struct stat st;
-
-	if (!fstat(STDOUT_FILENO, &st) && S_ISREG(st.st_mode) && st.st_mode & 077 &&
-	    fchmod(STDOUT_FILENO, st.st_mode & 0700))
-		cli_note("warning: other users can read the output, which has the client's secret: "
-			 "%s",
-			 strerror(errno));
-}
-
 static int print_script(struct cli *c, struct script *s, json_t *client, bool is_nbd)
 {
 	char *text = NULL;
@@ -153,7 +139,6 @@ static int print_script(struct cli *c, struct script *s, json_t *client, bool is
 		s->client.name);
 	(is_nbd || !*s->client.nqn ? print_nbd_script : print_nvme_script)(s);
 	fclose(s->f);
-	make_output_private();
 	cli_print(c, "%s", text);
 	PACK_INTO(client, "{s:s}", "script", text);
 	free(text);

@@ -70,6 +70,7 @@ int cli_site_result(struct cli *c, const struct site *s, int err)
 	return err ? cli_error(c, err, "%s", s->cl.why) : 0;
 }
 
+/* A shell runs echo itself, so the token is in no list of processes, even with sudo before xbd. */
 int cli_invite(struct cli *c, struct site *s, unsigned default_uses, json_t *more)
 {
 	unsigned uses = (unsigned)cmd_opt_number(&c->line, "uses", default_uses);
@@ -81,7 +82,7 @@ int cli_invite(struct cli *c, struct site *s, unsigned default_uses, json_t *mor
 		return CMD_FAILED;
 	cli_print(c,
 		  "to add %s%u host%s within %u %s, run there, with its disks:\n"
-		  "    xbd cluster join %s DISK...\n",
+		  "    echo %s | xbd cluster join - DISK...\n",
 		  uses > 1 ? "up to " : "", uses, PLURAL(uses),
 		  valid_s < 120 ? valid_s : valid_s / 60, valid_s < 120 ? "s" : "minutes", token);
 	PACK_INTO(o, "{s:s, s:i, s:I}", "token", token, "uses", (int)uses, "expires",

@@ -81,6 +81,7 @@ commands_src = files(
     'metrics.c',
     'mirror.c',
     'mirror_results.c',
+    'secrets.c',
     'service.c',
     'site.c',
     'misc.c',

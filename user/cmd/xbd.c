@@ -9,6 +9,7 @@
 #include "cmd/complete.h"
 #include "cmd/doc.h"
 #include "cmd/ignored.h"
+#include "cmd/secrets.h"
 #include "cmd/stdout.h"
 #include "serve/export/on_demand.h"
 
@@ -165,7 +166,7 @@ static int run_command(struct cli *c)
 	if (ignored == IGNORED_WARN && c->line.cmd->id != CMD_node_run) /* xbdd reports it */
 		cli_note("%s", why);
 	c->cluster.command = c->line.cmd->words;
-	status = commands[c->line.cmd->id](c);
+	status = secrets_protect_output(c) ?: commands[c->line.cmd->id](c);
 	cli_record_command(c, status);
 	if (status != CMD_OK)
 		return status;
@@ -207,6 +208,7 @@ int main(int argc, char **argv)
 	char why[CMD_WHY_MAX] = "a command is missing; see \"xbd help\"";
 	int err;
 
+	secrets_hide_arguments(argc, argv);
 	stdout_begin();
 	signal(SIGPIPE, SIG_IGN);
 	c.cluster = (struct cluster){.conf = &c.conf, .note = print_note};

@@ -15,6 +15,7 @@ test('cli-clients_check_their_machine', find_program('clients_check_their_machin
 test('cli-package_versions_name_the_system', find_program('package_versions_name_the_system.sh'), suite: 'unit')
 test('cli-other_users_are_not_trusted', find_program('other_users_are_not_trusted'), args: [xbd], suite: 'unit',
     timeout: 120)
+test('cli-secrets_are_private', find_program('secrets_are_private'), args: [xbd, xbdd], suite: 'unit', timeout: 120)
 test('cli-messages_and_events', find_program('messages_and_events'), args: [xbd], suite: 'unit', timeout: 120)
 test('cli-disks_become_nodes', find_program('disks_become_nodes.sh'), args: [xbd, xbdd], suite: slow_unit, timeout: 120)
 test('cli-disks_are_taken_and_found', find_program('disks_are_taken_and_found.sh'), args: [xbd, xbdd], suite: slow_unit,

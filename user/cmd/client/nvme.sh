@@ -214,6 +214,8 @@ mount_late_disks() {
 connect() {
 	mount_late_disks
 	modprobe nvme-tcp
+	# The kernel lets all users read a controller's dhchap_secret, from before it is connected.
+	[ -z "$secret" ] || chmod go= /sys/class/nvme-fabrics/ctl/ || :
 	paths=$(discover)
 	[ -n "$paths" ] || return 0
 	uuids=$(echo "$paths" | cut -d ' ' -f 1 | sort -u)

@@ -42,6 +42,18 @@ static int parse_members(struct etcd_urls *out, const char *urls, char *why, siz
 	return 0;
 }
 
+/* These credentials give access to all metadata, with the clients' secrets. */
+static int check_private(const char *path, char *why, size_t why_size)
+{
+	struct stat st;
+
+	if (!*path || stat(path, &st) || !S_ISREG(st.st_mode) || !(st.st_mode & S_IRWXO))
+		return 0;
+	return text_why(why, why_size, -EACCES,
+			"%s has a secret for etcd, but all users have access: run \"chmod o= %s\"",
+			path, path);
+}
+
 static int check_settings(const struct conf_etcd *e, char *why, size_t why_size)
 {
 	const char *const file[][2] = {{"ca_file", e->ca_file},
@@ -60,7 +72,8 @@ static int check_settings(const struct conf_etcd *e, char *why, size_t why_size)
 	if (e->key_file[0] && !e->cert_file[0])
 		return text_why(why, why_size, -EINVAL,
 				"etcd.key_file requires etcd.cert_file: set both");
-	return 0;
+	return check_private(e->password_file, why, why_size)
+		       ?: check_private(*e->key_file ? e->key_file : e->cert_file, why, why_size);
 }
 
 /* Differs once the user or one of the files does. */

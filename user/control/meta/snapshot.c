@@ -333,7 +333,8 @@ static void give_to_directory(int fd, const char *path, bool is_secret)
 		(void)fchmod(fd, is_secret ? 0600 : 0640);
 }
 
-/* A new backup is private. One that replaces another keeps the mode that its owner has chosen. */
+/* A new backup is private. Without secrets, one that replaces another keeps the mode that its owner
+ * has chosen. */
 static int replace_file(const char *path, const json_t *file, bool own, const struct stat *old)
 {
 	char *text = json_dumps(file, JSON_INDENT(1));
@@ -343,7 +344,7 @@ static int replace_file(const char *path, const json_t *file, bool own, const st
 	if (!err) {
 		if (own)
 			give_to_directory(f.fd, path, has_secrets(file));
-		else if (S_ISREG(old->st_mode) && old->st_uid == geteuid())
+		else if (S_ISREG(old->st_mode) && old->st_uid == geteuid() && !has_secrets(file))
 			(void)fchmod(f.fd, old->st_mode & 0666);
 		fprintf(f.out, "%s\n", text);
 		err = file_commit(&f, 0);
@@ -358,6 +359,7 @@ static int save_file(const struct meta *snapshot, const char *path, bool own, ch
 {
 	json_t *old = NULL, *file = json_pack("{s:i, s:O, s:I}", MAGIC, 1, "records", snapshot->ctx,
 					      "crc32c", (json_int_t)sum_records(snapshot->ctx));
+	const mode_t closed = has_secrets(file) ? S_IRWXG | S_IRWXO : own ? S_IRWXO : 0;
 	struct stat st = {0};
 	int err = 0;
 
@@ -366,7 +368,7 @@ static int save_file(const struct meta *snapshot, const char *path, bool own, ch
 	    (!S_ISREG(st.st_mode) || (st.st_size && read_file(path, own, &old))) && !own)
 		err = text_why(why, why_size, -EEXIST,
 			       "%s exists and is not a metadata backup: choose another file", path);
-	else if ((!json_equal(old, file) || (own && st.st_mode & S_IRWXO)) &&
+	else if ((!json_equal(old, file) || st.st_mode & closed) &&
 		 (err = file ? replace_file(path, file, own, &st) : -ENOMEM))
 		err = file_fail(why, why_size, err, "write", path);
 	json_decref(old);

@@ -103,10 +103,11 @@ static int write_input(const json_t *message, const char *mail_to)
 int deliver_here(const struct notify_setup *s, const json_t *message, char why[CLUSTER_WHY_MAX])
 {
 	const struct conf_notify *conf = &s->conf.notify;
-	const char *shell[] = {"/bin/sh", "-c", conf->command, NULL};
+	const char *shell[] = {"/bin/sh", "-c", PROGRAM_RUN_SCRIPT, NULL};
 	char path[PATH_MAX], to[LIST_TEXT], *rest = to, text[400];
 	const char *mailer[LIST_ENTRIES + 4] = {path, "-i", "--"};
 	struct program p = {.words = *conf->command ? shell : mailer,
+			    .script = *conf->command ? conf->command : NULL,
 			    .out = PROGRAM_NULL,
 			    .errors = PROGRAM_CAPTURE,
 			    .has_group = true};

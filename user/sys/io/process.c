@@ -9,6 +9,7 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -149,13 +150,37 @@ static void init_attributes(posix_spawnattr_t *attr, const struct program *p)
 	posix_spawnattr_setsigdefault(attr, &set);
 }
 
+/* One allocation with the environment of this process, and XBD_SCRIPT. */
+static char **add_script(const char *script)
+{
+	static const char name[] = "XBD_SCRIPT=";
+	const size_t len = sizeof(name) + strlen(script);
+	size_t n = 0;
+	char **all;
+
+	while (environ[n])
+		n++;
+	all = calloc(1, (n + 2) * sizeof(*all) + len);
+	if (!all)
+		return NULL;
+	all[0] = (char *)(all + n + 2);
+	snprintf(all[0], len, "%s%s", name, script);
+	for (size_t i = 0, at = 1; i < n; i++)
+		if (strncmp(environ[i], name, sizeof(name) - 1) != 0)
+			all[at++] = environ[i];
+	return all;
+}
+
 int program_start(struct program *p)
 {
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attr;
+	char **variables = p->script ? add_script(p->script) : NULL;
 	int err;
 
 	p->status = -1;
+	if (p->script && !variables)
+		return -ENOMEM;
 	posix_spawn_file_actions_init(&files);
 	init_attributes(&attr, p);
 	err = redirect(&files, STDOUT_FILENO, p->out, &p->output);
@@ -163,7 +188,8 @@ int program_start(struct program *p)
 	err = err ?: redirect(&files, STDIN_FILENO, p->in, NULL);
 	if (!err)
 		err = posix_spawnp(&p->pid, p->path ?: p->words[0], &files, &attr,
-				   (char *const *)p->words, environ);
+				   (char *const *)p->words, variables ?: environ);
+	free(variables);
 	posix_spawnattr_destroy(&attr);
 	posix_spawn_file_actions_destroy(&files);
 	if (err)

@@ -20,10 +20,15 @@ void process_signal(pid_t pid, int signo);
 /* For a descriptor of a program: /dev/null, or a buffer that is returned when it has ended. */
 enum { PROGRAM_NULL = -1, PROGRAM_CAPTURE = -2 };
 
+/* With "sh -c", runs `script`. That may contain a secret, so it is in the environment, which other
+ * users cannot read. */
+#define PROGRAM_RUN_SCRIPT "eval \"unset XBD_SCRIPT; $XBD_SCRIPT\""
+
 /* Another executable. The caller sets the first group of fields, and zeroes the rest. */
 struct program {
 	const char *const *words; /* its arguments, up to NULL; the first is looked up in PATH */
 	const char *path;	  /* optional: the file to run instead */
+	const char *script;	  /* optional: for PROGRAM_RUN_SCRIPT */
 	int in, out, errors;	  /* descriptors; 0 = that of this process */
 	bool has_group;		  /* a process group of its own, which is killed with it */
 	bool defers_stop; /* it is a daemon, which reads an early SIGTERM once it is ready */

@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,7 +22,7 @@
 #define STRIPPED_MIN (WRAPPING_KEY_MIN - 4) /* random bytes may look like line ends */
 
 /* The names reach the command as data. */
-#define SCRIPT "export XBD_VOLUME=\"$1\" XBD_VOLUME_UUID=\"$2\"; exec /bin/sh -c \"$3\""
+#define SCRIPT "export XBD_VOLUME=\"$1\" XBD_VOLUME_UUID=\"$2\"; set --; " PROGRAM_RUN_SCRIPT
 
 static void find_file(const struct key_source *s, char *path, size_t size)
 {
@@ -98,9 +99,12 @@ static int run_command(struct wrapping_key *k, const struct key_source *s, char 
 		       size_t why_size)
 {
 	char uuid[XBD_UUID_TEXT];
-	const char *argv[] = {"sh", "-c", SCRIPT, "sh", s->volume, uuid, s->command, NULL};
-	struct program p = {
-		.words = argv, .path = "/bin/sh", .in = PROGRAM_NULL, .has_group = true};
+	const char *argv[] = {"sh", "-c", (SCRIPT), "sh", s->volume, uuid, NULL};
+	struct program p = {.words = argv,
+			    .path = "/bin/sh",
+			    .script = s->command,
+			    .in = PROGRAM_NULL,
+			    .has_group = true};
 	int fd[2], err = pipe2(fd, O_CLOEXEC) ? -errno : 0;
 	int64_t until_ms = clock_now_ms() + timeout_ms(s), left_ms;
 
@@ -132,12 +136,22 @@ static int run_command(struct wrapping_key *k, const struct key_source *s, char 
 	return 0;
 }
 
+/* A core dump would put the key, and plain text of the volume, on a disk. */
+static void forbid_core_dump(void)
+{
+	struct rlimit limit;
+
+	if (!getrlimit(RLIMIT_CORE, &limit) && limit.rlim_cur)
+		(void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, limit.rlim_max});
+}
+
 int wrapping_key_load(struct wrapping_key *k, const struct key_source *s, char *why,
 		      size_t why_size)
 {
 	size_t len;
 	int err;
 
+	forbid_core_dump();
 	k->len = 0;
 	err = *s->command ? run_command(k, s, why, why_size) : read_file(k, s, why, why_size);
 	if (err)

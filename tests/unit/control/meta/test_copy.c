@@ -14,6 +14,7 @@
 #include <cmocka.h>
 
 #include "base/error.h"
+#include "control/meta/clients.h"
 #include "control/meta/copy.h"
 #include "control/meta/private.h"
 #include "control/meta/snapshot.h"
@@ -220,6 +221,20 @@ static void a_new_backup_is_private_and_a_replaced_one_keeps_its_mode(void **sta
 	assert_int_equal(mode_of(file), S_IFREG | 0640);
 }
 
+static void a_backup_with_secrets_is_always_private(void **state)
+{
+	struct meta *m = open_at(a, false);
+
+	save_backup();
+	assert_int_equal(meta_put(m, META_KEY_CLIENTS, strdup("{}"), &(uint64_t){0}), 0);
+	meta_close(m);
+	for (int i = 0; i < 2; i++) { /* the second one has the same content */
+		assert_int_equal(chmod(file, 0644), 0);
+		save_backup();
+		assert_int_equal(mode_of(file), S_IFREG | 0600);
+	}
+}
+
 static void a_cached_copy_is_no_link_or_fifo_and_is_not_public(void **state)
 {
 	struct meta *m = open_at(a, false), *snapshot, *loaded;
@@ -326,6 +341,7 @@ int main(void)
 		TEST(one_that_was_interrupted_later_keeps_what_has_changed_since),
 		TEST(a_read_error_does_not_refill_a_target_that_is_in_use),
 		TEST(a_new_backup_is_private_and_a_replaced_one_keeps_its_mode),
+		TEST(a_backup_with_secrets_is_always_private),
 		TEST(a_cached_copy_is_no_link_or_fifo_and_is_not_public),
 		TEST(a_backup_replaces_other_records_only_when_told_to),
 		TEST(a_backup_with_any_byte_changed_is_refused),

@@ -17,7 +17,8 @@
 #define HOUR_S 3600
 
 /* The first backup of each period stays, until its name is due again. */
-static int keep_backup(struct site *s, const char *text, const char *format, time_t period_s)
+static int keep_backup(struct site *s, struct meta *snapshot, const char *text, const char *format,
+		       time_t period_s)
 {
 	time_t now = time(NULL);
 	char path[CONF_PATH_MAX];
@@ -27,7 +28,7 @@ static int keep_backup(struct site *s, const char *text, const char *format, tim
 	if (!strftime(path, sizeof(path), format, gmtime_r(&now, &tm)) ||
 	    (!stat(path, &st) && st.st_mtime / period_s == now / period_s))
 		return 0;
-	return site_write(s, path, text, SITE_ROOT);
+	return backup_keep_former(&s->cl, snapshot, path) ?: site_write(s, path, text, SITE_ROOT);
 }
 
 /* Versions up to 0.1.4 let every user read the file, and a backup keeps the mode of the last. */
@@ -54,8 +55,8 @@ static int back_up(struct site *s, struct meta *snapshot, time_t taken)
 		return err;
 	make_private(SITE_BACKUP);
 	text = site_read(SITE_BACKUP);
-	return keep_backup(s, text, SITE_BACKUPS "/hour-%H", HOUR_S)
-		       ?: keep_backup(s, text, SITE_BACKUPS "/day-%a", PKI_DAY_S);
+	return keep_backup(s, snapshot, text, SITE_BACKUPS "/hour-%H", HOUR_S)
+		       ?: keep_backup(s, snapshot, text, SITE_BACKUPS "/day-%a", PKI_DAY_S);
 }
 
 static int load_registry(struct site *s, struct cluster *copy, struct registry *r)

@@ -38,6 +38,11 @@ int node_remove(struct cluster *cl, const char *name);
 /* backup.c: backups of the metadata. */
 
 int backup_save(struct cluster *cl, const char *path, struct meta_count *n);
+/*
+ * Before `snapshot` replaces the backup at `path`. If that is of another cluster, or has names that
+ * a rebuild has lost, it is copied to PATH.former-TIME.
+ */
+int backup_keep_former(struct cluster *cl, struct meta *snapshot, const char *path);
 /* The same with a snapshot of all the metadata that was begun at that time; 0 = status
  * need not know of this backup. */
 int backup_save_snapshot(struct cluster *cl, struct meta *snapshot, time_t taken, const char *path,

@@ -16,6 +16,7 @@
 
 #define ASK_TIMEOUT_MS 5000u
 #define UNSEEN_SHARDS  1024u /* numbers that only an unresponsive node may know to be in use */
+#define NO_HOST	       "unassigned"
 #define WORD_MAX       (2 * XBD_NAME_MAX + 8)
 
 static int check_request(struct cluster *cl, const struct rebuild_request *request)
@@ -241,6 +242,20 @@ static bool is_in_transit(const struct rebuild *r, const struct xbd_record *rec)
 	       meta_intents_find(&r->intents, INTENT_CREATE, &rec->volume);
 }
 
+/* The stores do not know its standbys, and an empty list would let every host offer it. */
+static void add_found_volume(struct rebuild *r, struct meta_volume *v)
+{
+	rebuild_make_name(&v->uuid, v->name);
+	if (GUARD(REBUILD_NAMES_NO_HOST, true))
+		v->standbys = (struct meta_standbys){1, {NO_HOST}};
+	rebuild_volume(r, v);
+	if (v->version)
+		cluster_note(r->cl,
+			     "no host offers volume %s, as its standbys are lost: name them with "
+			     "\"xbd volume standby\", or allow all hosts with its --none",
+			     v->name);
+}
+
 static int rebuild_volumes(struct rebuild *r)
 {
 	const struct holding *all = r->holdings.all;
@@ -260,8 +275,7 @@ static int rebuild_volumes(struct rebuild *r)
 		    ancestry_find(now.at, now.n, &v.uuid) ||
 		    ancestry_find(r->known.at, r->known.n, &v.uuid))
 			continue;
-		rebuild_make_name(&v.uuid, v.name);
-		rebuild_volume(r, &v);
+		add_found_volume(r, &v);
 		meta_volume_free(&v);
 	}
 	return 0;

@@ -362,16 +362,12 @@ void guests_check_unused(struct command *c)
 
 static int check_status(void *guest)
 {
-	struct guest *g = guest;
+	const struct guest *g = guest;
 	const uint64_t since = g->waits_since;
 	struct command *c = command_start(g->host, "status");
 
 	command_await(c);
 	count_event("waits");
-	if (systemd_has_resumed(g->host, c->span.begin, c->span.end)) {
-		g->reported_since = 0; /* it has only just seen the client: ask again */
-		return 0;
-	}
 	task_sleep(NOTICE_NS); /* the cause may just have ended */
 	if (since && g->waits_since == since &&
 	    systemd_changed_at(g->host) + NOTICE_NS < c->span.begin &&

@@ -18,8 +18,6 @@ struct process *systemd_supervisor(unsigned host);
 struct process *systemd_worker(unsigned host, unsigned n);
 /* When its service last started, or began to stop or to stall. */
 uint64_t systemd_changed_at(unsigned host);
-/* Did the stall of a worker end within that time? */
-bool systemd_has_resumed(unsigned host, uint64_t begin, uint64_t end);
 /* When it last began to stop; 0 = never. */
 uint64_t systemd_stopped_at(unsigned host);
 

@@ -129,16 +129,6 @@ uint64_t systemd_changed_at(unsigned host)
 	return at;
 }
 
-bool systemd_has_resumed(unsigned host, uint64_t begin, uint64_t end)
-{
-	const struct process *worker;
-
-	for (unsigned n = 0; (worker = systemd_worker(host, n)); n++)
-		if (worker->paused_until >= begin && worker->paused_until <= end)
-			return true;
-	return false;
-}
-
 uint64_t systemd_stopped_at(unsigned host)
 {
 	return units[host].stopped_at;

@@ -9,12 +9,15 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/guard.h"
 #include "control/meta/follow.h"
+#include "engine/health/diagnose.h"
 #include "serve/export/on_demand_private.h"
 #include "sys/io/clock.h"
 #include "sys/io/loop_request.h"
 
 #define TICK_NS	       NS_S
+#define BLOCKED_NS     (BLOCKED_MS * NS_MS)
 #define BUSY_PERCENT   50u /* from which the supervisor learns of the active volumes */
 #define ORDERS_PER_RUN 16u
 
@@ -58,6 +61,8 @@ static void run_tick(struct link *l, uint64_t now)
 	json_auto_t *active = json_array();
 	bool has_device = false, may_restart = true;
 
+	if (now - l->ticked_ns >= TICK_NS + BLOCKED_NS)
+		l->recovers_until_ns = now + TICK_NS + BLOCKED_NS;
 	l->ticked_ns = now;
 	l->cpu_ns = cpu_ns;
 	if (list_is_empty(&l->worker->volumes)) /* or the first client would wait for that */
@@ -108,6 +113,23 @@ static void run_link(struct loop_task *t)
 	loop_task_wake_at(t, l->ticked_ns + TICK_NS);
 }
 
+/*
+ * Orders and requests that came during a stall look new, so their wait is not reported yet. The
+ * stall lasts for the status until they are served, or old enough.
+ */
+static bool is_status_ready(void *link)
+{
+	const struct link *l = link;
+	uint64_t now = daemon_now(&l->worker->daemon);
+	bool has_waiters = false;
+
+	if (l->worker->daemon.stopping || !GUARD(STALL_AWAITS_CLIENTS, true))
+		return true;
+	FOR_WORKER_VOLUMES (v, l->worker)
+		has_waiters |= now < l->recovers_until_ns && on_demand_has_waiters(v);
+	return !has_waiters && now - l->ticked_ns < TICK_NS + BLOCKED_NS;
+}
+
 static void wake_link(void *link)
 {
 	loop_task_wake(&((struct link *)link)->task);
@@ -131,7 +153,7 @@ static int serve_link(struct link *l)
 	struct worker *w = l->worker;
 	int err;
 
-	w->demand = (struct worker_demand){l, on_demand_end, take_last_orders};
+	w->demand = (struct worker_demand){l, on_demand_end, take_last_orders, is_status_ready};
 	l->ticked_ns = daemon_now(&w->daemon);
 	loop_task_init(&l->task, &w->tasks, run_link);
 	loop_task_wake(&l->task);

@@ -14,6 +14,7 @@ struct link {
 	struct loop_task task;
 	bool is_shut;
 	uint64_t ticked_ns, cpu_ns;
+	uint64_t recovers_until_ns; /* after a stall, the age of waiting clients is unknown */
 };
 
 /* on_demand_volume.c */
@@ -24,6 +25,8 @@ void on_demand_open(struct link *l, const struct order *order, struct parcel *p)
 void on_demand_handle(struct worker_volume *v, enum demand_event event);
 /* Once a second. Returns whether it has had many requests. */
 bool on_demand_tick(struct worker_volume *v);
+/* A client waits for its admission, or for the volume. */
+bool on_demand_has_waiters(struct worker_volume *v);
 /* It must be open. */
 bool on_demand_has_device(const struct worker_volume *v);
 bool on_demand_survives_restart(const struct worker_volume *v);

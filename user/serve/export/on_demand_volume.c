@@ -387,6 +387,12 @@ bool on_demand_tick(struct worker_volume *v)
 	return v->demand.parts >= before + ACTIVE_PARTS;
 }
 
+bool on_demand_has_waiters(struct worker_volume *v)
+{
+	return intake_has_clients(&v->demand.intake) ||
+	       (demand_is_open(find_phase(v)) && blk_waiters(&v->export->vol.blk).any);
+}
+
 bool on_demand_has_device(const struct worker_volume *v)
 {
 	struct mapped_device d;

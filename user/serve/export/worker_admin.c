@@ -37,8 +37,12 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	const struct worker *w = ctx;
 	const char *only = get_text(req, "volume");
 	uint64_t uptime_ms = (daemon_now(&w->daemon) - w->daemon.start_ns) / NS_MS;
-	json_t *reply = admin_json_head("worker", w->name, uptime_ms), *list = json_array();
+	json_t *reply, *list;
 
+	if (w->demand.ctx && !w->demand.is_status_ready(w->demand.ctx))
+		return admin_later;
+	reply = admin_json_head("worker", w->name, uptime_ms);
+	list = json_array();
 	FOR_WORKER_VOLUMES (v, w)
 		if (!*only || !strcmp(only, v->name))
 			json_array_append_new(list, describe_volume(v));

@@ -19,6 +19,7 @@ struct worker_demand {
 	void *ctx;
 	void (*ended)(void *ctx, struct worker_volume *v, int err); /* it frees v->demand */
 	void (*stopping)(void *ctx);
+	bool (*is_status_ready)(void *ctx);
 };
 
 struct volume_demand {

@@ -16,13 +16,44 @@ void standby_report_wait(struct volume *vol, bool well, const char *text)
 	vol->standby.reported_well = well;
 }
 
-static const char *describe_state(enum co_standby_state state, bool clients_wait)
+/* The causes are those of an export's findings, which a standby does not report. */
+static const char *describe_opening(const struct volume *vol)
+{
+	const char *text = "the volume is free: opening it";
+	struct co_shard_status s;
+
+	for (uint32_t i = 0; co_shard_status(vol->co, i, &s); i++) {
+		bool lacks_node = false;
+
+		if (s.phase == CO_SERVING)
+			continue;
+		if (s.superseded)
+			return "the volume cannot be opened, because only disks that were declared "
+			       "lost respond: see VOLUME_SUPERSEDED in xbd-findings(7)";
+		if (s.old_copy)
+			return "the volume cannot be opened, because a store is a clone or an old "
+			       "copy: see VOLUME_WRITES_MISSING in xbd-findings(7)";
+		if (s.undecided)
+			return "the volume cannot be opened until an absent node tells whether a "
+			       "write was complete: see VOLUME_UNDECIDED in xbd-findings(7)";
+		for (unsigned k = 0; k < XBD_SLOTS; k++)
+			lacks_node |= s.replica[k].state == CO_REPLICA_DOWN ||
+				      s.replica[k].disk_hung || s.replica[k].disk_failed;
+		if (lacks_node && volume_now(vol) - vol->standby.since_ns > FIRST_REPLIES_NS)
+			text = "the volume is free, but opening it waits for nodes that do not "
+			       "respond or have no working disk: see \"xbd node list\"";
+	}
+	return text;
+}
+
+static const char *describe_state(const struct volume *vol, enum co_standby_state state,
+				  bool clients_wait)
 {
 	if (state == CO_STANDBY_ASKING)
 		return "clients wait: a handover was requested; if the owner refuses, its log has "
 		       "the reason";
 	if (state != CO_STANDBY_WATCHING)
-		return "the volume is free: opening it";
+		return describe_opening(vol);
 	if (clients_wait)
 		return "clients wait until the owner stops, or for \"xbd volume handover\" on this "
 		       "host, which is not a named standby";
@@ -73,7 +104,7 @@ void standby_report_state(struct volume *vol, enum co_standby_state state)
 			"refuses, its log has the reason");
 	else if (state != CO_STANDBY_BLIND)
 		standby_report_wait(vol, !s->waiters_ns || now - s->waiters_ns < BLOCKED_MS * NS_MS,
-				    describe_state(state, s->waiters_ns));
+				    describe_state(vol, state, s->waiters_ns));
 	else if (now - s->since_ns > FIRST_REPLIES_NS)
 		standby_report_wait(
 			vol, false,

@@ -202,7 +202,6 @@ class OtherHost:
 
 
 def write_on_other_host(volume, offset):
-    """The worker must be paused: its device takes the volume back before the first write."""
     with OtherHost(volume, "--take-over") as other:
         other.write(b"c", offset)
 
@@ -312,8 +311,8 @@ def test_interrupted_format_is_repeated_unless_another_host_has_written():
 
     v = Volume("written", 16 * MIB, file_system())
     interrupt_format(v)
-    with paused_worker(v.name, signal.SIGKILL):
-        write_on_other_host(v.name, 0)
+    write_on_other_host(v.name, 0)
+    kill_worker("written")
     wait_until(lambda: not os.path.exists("/dev/xbd/written"))
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "unknown data", **v.common)
 

@@ -31,6 +31,7 @@ enum handover_event {
 	/* A standby's request is refused ... */
 	HANDOVER_REFUSED_OLD,	 /* because its clients wrote before this host did */
 	HANDOVER_REFUSED_PINNED, /* because of is_pinned */
+	HANDOVER_REFUSED_TAKEN,	 /* because this host has taken the volume over by force */
 	HANDOVER_FAILED_PINNED,	 /* fenced while pinned: all requests fail from now on */
 };
 
@@ -81,6 +82,7 @@ struct handover {
 	struct blk *blk;
 	struct handover_hooks hooks;
 	bool may_vacate;
+	bool is_forced; /* set after handover_init: the writers that it fences stay out */
 	struct handover_terms terms;
 	struct handover_wishes wishes;
 

@@ -333,11 +333,14 @@ static int leave_volume(struct volume *vol, bool releases)
 
 static void log_refusal(struct volume *vol, enum handover_event event)
 {
-	volume_log_warn(
-		vol, "refused a handover to a standby: %s",
-		event == HANDOVER_REFUSED_PINNED
-			? "the volume is mapped on this host; run \"xbd unmap\" first"
-			: "its clients wrote before this host did, and would destroy newer data");
+	const char *why = "its clients wrote before this host did, and would destroy newer data";
+
+	if (event == HANDOVER_REFUSED_PINNED)
+		why = "the volume is mapped on this host; run \"xbd unmap\" first";
+	else if (event == HANDOVER_REFUSED_TAKEN)
+		why = "this export has taken the volume over from its clients; stop the export "
+		      "before it writes, and they continue";
+	volume_log_warn(vol, "refused a handover to a standby: %s", why);
 }
 
 /* A program hands its volume over to nobody. */

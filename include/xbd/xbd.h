@@ -35,7 +35,7 @@
  * Ownership. A volume has one owner at a time. Opening it on another host, with xbd_open or
  * `xbd export`, takes it over; the previous owner's requests then fail with -XBD_EFENCED. On the
  * same host, a second open fails while the owner is alive. With export.take_over = "if-free", which
- * the packages set, xbd_open fails with -XBD_EINUSE while another host owns the volume, unless
+ * is the default, xbd_open fails with -XBD_EINUSE while another host owns the volume, unless
  * this host is a named standby; xbd_set(v, "export.take_over", "always") overrides that.
  */
 #ifndef XBD_XBD_H

@@ -17,7 +17,6 @@ void scenario_configure(void)
 		{"node.table_cache", "1M"},	  {"node.scrub_rate", "0"},
 		{"node.defrag_rate", "0"},	  {"export.ops_max", "64"},
 		{"export.lease_every_ms", "200"}, {"export.relay", "off"},
-		{"export.take_over", "if-free"},
 	};
 
 	conf_defaults(&world.conf);

@@ -280,10 +280,9 @@ struct xbd_conf {
 	  "maximum number of concurrent NBD connections")                                          \
 	X("export", "handshake_ms", export.handshake_ms, NUMBER, "10000", 100, 600000, NULL,       \
 	  "timeout for the NBD handshake, in milliseconds; slower clients are disconnected")       \
-	X("export", "take_over", export.take_over, CHOICE, "always", 0, 0, "always|if-free",       \
+	X("export", "take_over", export.take_over, CHOICE, "if-free", 0, 0, "always|if-free",      \
 	  "behaviour of xbd export and xbd_open if another host owns the volume: always takes "    \
-	  "over; if-free fails, unless this host is a named standby or --take-over is given. The " \
-	  "packaged xbd.conf sets if-free")                                                        \
+	  "over; if-free fails, unless this host is a named standby or --take-over is given")      \
 	X("export", "host", export.host, NAME, "", 0, 0, NULL,                                     \
 	  "name of this host in a volume's list of named standbys; empty = the short host name")   \
 	X("export", "listen", export.listen, ADDR, "", 0, 0, NULL,                                 \

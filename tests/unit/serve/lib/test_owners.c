@@ -37,6 +37,7 @@ static void a_user_on_another_host_fences_the_first(void **state)
 	assert_int_equal(write_now(v, data, BLOCK, 0), 0);
 	assert_int_equal(xbd_configure(second, getenv("XBD_CONF")), 0);
 	assert_int_equal(xbd_set(second, "run_dir", getenv("XBD_OTHER_RUN")), 0);
+	assert_int_equal(xbd_set(second, "export.take_over", "always"), 0);
 	assert_int_equal(xbd_open(second, "v", 0), 0);
 	assert_int_equal(read_now(second, got, BLOCK, 0), 0);
 	assert_memory_equal(got, data, BLOCK);
@@ -55,7 +56,6 @@ static struct xbd_volume *new_if_free(const char *run_dir)
 	struct xbd_volume *v = xbd_new();
 
 	assert_int_equal(xbd_configure(v, getenv("XBD_CONF")), 0);
-	assert_int_equal(xbd_set(v, "export.take_over", "if-free"), 0);
 	if (run_dir)
 		assert_int_equal(xbd_set(v, "run_dir", run_dir), 0);
 	return v;

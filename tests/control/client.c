@@ -284,12 +284,12 @@ REPLACE_DATA(ublk_frontend) = {.state_bytes = sizeof(struct client),
 			       .add_status = add_nothing,
 			       .add_stats = add_nothing};
 
-/* The NBD server is real, but only the export service gives it clients. */
+/* The NBD server is real, but only the export service and --tcp give it clients. */
 REPLACE(int, nbd_server_open, struct nbd_server **out, struct loop *l, struct blk *blk,
 	const struct nbd_server_config *cfg, char *why)
 {
 	struct nbd_server_config adopting = *cfg;
 
-	adopting.only_adopts = true;
+	adopting.only_adopts = !cfg->tcp;
 	return REAL(nbd_server_open)(out, l, blk, &adopting, why);
 }

@@ -75,7 +75,7 @@ foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 
         'backups', 'backups_restore', 'backups_space',
         'machines', 'moves_meet', 'replicas', 'schedules', 'snapshot_commands', 'verify',
         'volume_checks', 'volume_options',
-        'clients', 'closing', 'service', 'service_names', 'service_remote', 'service_writers']
+        'clients', 'closing', 'service', 'service_names', 'service_remote', 'service_writers', 'tcp_writers']
     test('control plane scenarios, ' + name, by_length,
         args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')],
         suite: ['sim', 'quick'], timeout: 900)

@@ -4,6 +4,8 @@
 
 #include "cmd/cli.h"
 #include "control/commit/commit.h"
+#include "control/query/look_up.h"
+#include "ops/clients/publish.h"
 #include "ops/volume/lost_parents.h"
 #include "serve/export/worker.h"
 
@@ -127,6 +129,24 @@ int cli_check_exports(struct cli *c)
 	return 0;
 }
 
+/* An export must start without the metadata, too. Its own look-up reports the other errors. */
+static void prepare_tcp(struct cli *c, const struct worker_request *r)
+{
+	struct cluster cl = {.conf = &c->conf, .command = c->cluster.command};
+	AUTO(meta_volume) v = {0};
+	bool lacks_book;
+
+	if (!*c->conf.export.tcp || r->read_only || strchr(r->name, '@'))
+		return;
+	lacks_book = !volume_look_up(&cl, r->name, LOOK_UP_QUICK_MS, &v) && !v.has_book;
+	cluster_close(&cl); /* it may be a cached copy */
+	if (lacks_book && (cluster_open(&cl, false) || volume_allow_remote_writers(&cl, &v)))
+		log_warn("only this host will know the fenced TCP clients, because the metadata "
+			 "cannot be changed: %s; run this export once with write access to it",
+			 cl.why);
+	cluster_close(&cl);
+}
+
 static int export_one(struct cli *c)
 {
 	struct start s = {c, cmd_opt(&c->line, "lost")};
@@ -143,6 +163,7 @@ static int export_one(struct cli *c)
 	r.ctx = &s;
 	view_plan_label(r.name, label);
 	log_open(LOG_EXPORT, label, cmd_opt(&c->line, "quiet") != NULL);
+	prepare_tcp(c, &r);
 	if (r.waits)
 		c->cluster.note = log_note;
 	err = worker_new(&w, &(struct worker_config){.conf = &c->conf});

@@ -14,6 +14,7 @@
  *   growth          the volume grows while it is open
  *   handover        sans-I/O: the volume moves between hosts; standby drives it, with standby_query
  *   book            drives the ledger: snapshots, keys
+ *   writers         the book's table of remote writers
  *   mirror_gate     clients wait after a boot for the other site's reply; boot_watch reads it
  *   snapshot        a snapshot is served in place of the volume, by reader and view_lookup
  *   base            the snapshot that a clone or a rollback reads from
@@ -266,6 +267,11 @@ struct volume {
 	struct volume_resume resume;
 	struct volume_use use;
 	struct volume_gate gate;
+	struct volume_writers {
+		uint64_t changes; /* the last one's ID */
+		bool is_awaited;  /* the block layer holds a request for the table */
+		bool is_owed;	  /* a local client has written before the table was loaded */
+	} writers;
 	uint64_t epochs_served; /* counts the epochs in which a shard began to serve */
 };
 

@@ -16,7 +16,7 @@ struct puppet {
 	unsigned host;
 	struct xbd_uuid volume; /* not zero: it is the remote client */
 	const char *subsystem;	/* ... which keeps this when it reconnects */
-	bool boots;
+	bool boots, uses_tcp;
 	struct link link;
 	enum wish wish;
 	uint64_t offset, value;
@@ -36,6 +36,8 @@ static enum link_result obey(struct puppet *p)
 	link_close(&p->link, p->wish == WISH_LEAVE);
 	if (p->wish != WISH_CONNECT)
 		return LINK_OK;
+	if (p->uses_tcp)
+		return link_connect_tcp(&p->link, p->host, p->name);
 	if (uuid_zero(&p->volume))
 		return link_connect_nbd(&p->link, p->name);
 	p->subsystem = p->subsystem ?: link_discover(p->host, &p->volume, p->boots);
@@ -109,6 +111,14 @@ static struct puppet *add_puppet(struct statement *s, unsigned machine)
 const char *play_guest(struct statement *s)
 {
 	return tell_puppet(add_puppet(s, s->host), WISH_CONNECT, s);
+}
+
+const char *play_tcp(struct statement *s)
+{
+	struct puppet *p = add_puppet(s, (unsigned)take_number(s) - 1);
+
+	p->uses_tcp = true;
+	return tell_puppet(p, WISH_CONNECT, s);
 }
 
 const char *play_remote(struct statement *s)

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Descriptors: Unix sockets, pipes and event counters. Writes never block. */
 #include <arpa/inet.h>
+#include <linux/sockios.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -350,6 +352,10 @@ REPLACE(int, foreign_connect, int fd, const struct sockaddr_un *to)
 
 REPLACE(int, getsockopt, int fd, int level, int name, void *value, socklen_t *len)
 {
+	if (level == IPPROTO_TCP) { /* TCP_INFO: the peer has just responded */
+		memset(value, 0, *len);
+		return 0;
+	}
 	XBD_ASSERT(name == SO_PEERCRED);
 	*(struct ucred *)value = (struct ucred){.pid = find_own(fd)->peer_pid};
 	return 0;
@@ -374,6 +380,12 @@ static int describe_machine(unsigned machine, struct sockaddr_in *out)
 	return inet_pton(AF_INET, network_address_text(machine), &out->sin_addr) - 1;
 }
 
+static int describe_peer(const struct descriptor *d, struct sockaddr_in *out)
+{
+	*out = (struct sockaddr_in){.sin_family = AF_UNIX};
+	return d->peer_machine != self->machine ? describe_machine(d->peer_machine, out) : 0;
+}
+
 REPLACE(ssize_t, recv, int fd, void *bytes, size_t len, int flags)
 {
 	size_t position = find_own(fd)->position;
@@ -384,10 +396,16 @@ REPLACE(ssize_t, recv, int fd, void *bytes, size_t len, int flags)
 	return n;
 }
 
-STUB(int, getpeername, describe_machine(find_own(fd)->peer_machine, addr.__sockaddr_in__), int fd,
+STUB(int, getpeername, describe_peer(find_own(fd), addr.__sockaddr_in__), int fd,
      __SOCKADDR_ARG addr, socklen_t *len)
 STUB(int, getsockname, describe_machine(self->machine, addr.__sockaddr_in__), int fd,
      __SOCKADDR_ARG addr, socklen_t *len)
+/* SIOCOUTQ: the peer has acknowledged all. */
+REPLACE(int, ioctl, int fd, unsigned long request, ...)
+{
+	return request == SIOCOUTQ ? 0 : fail_with(ENOTTY);
+}
+
 STUB(int, listen, 0, int fd, int backlog)
 STUB(int, setsockopt, 0, int fd, int level, int name, const void *value, socklen_t len)
 STUB(int, getrlimit64, (out->rlim_cur = RLIM64_INFINITY, 0), __rlimit_resource_t kind,

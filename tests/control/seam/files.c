@@ -126,6 +126,23 @@ REPLACE(int, renameat, int from_dir, const char *from, int to_dir, const char *t
 	return 0;
 }
 
+/* Nothing follows such a link. */
+REPLACE(int, symlink, const char *target, const char *path)
+{
+	buffer_append(&file_create(path, S_IFLNK)->content, target, strlen(target));
+	return 0;
+}
+
+REPLACE(ssize_t, readlink, const char *path, char *target, size_t size)
+{
+	const struct file *f = file_find(path);
+
+	if (!f || f->type != S_IFLNK)
+		return fail_with(ENOENT);
+	memcpy(target, f->content.bytes, min_u64(size, f->content.len));
+	return (ssize_t)min_u64(size, f->content.len);
+}
+
 /* Only to give a temporary file its name, which the caller then unlinks. */
 REPLACE(int, linkat, int from_dir, const char *from, int to_dir, const char *to, int flags)
 {

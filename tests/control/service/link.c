@@ -10,6 +10,7 @@
 #include "service.h"
 
 #define WORDS	      (XBD_BLOCK_SIZE / sizeof(uint64_t))
+#define NBD_TCP_PORT  10809
 #define REPLY_MAX     1024u
 #define LOG_BYTES     (16u << 10)
 #define KEEP_ALIVE_MS 300000u /* a seed ends before that */
@@ -69,6 +70,18 @@ enum link_result link_connect_nbd(struct link *l, const char *name)
 	*l = (struct link){.fd = socket(AF_UNIX, SOCK_STREAM, 0), .refusal = ""};
 	if (!connect(l->fd, (const struct sockaddr *)&at, sizeof(at)))
 		result = negotiate(l, name);
+	if (result)
+		link_close(l, false);
+	return result;
+}
+
+enum link_result link_connect_tcp(struct link *l, unsigned host, const char *name)
+{
+	int fd = descriptor_connect_tcp(host, NBD_TCP_PORT);
+	enum link_result result;
+
+	*l = (struct link){.fd = fd < 0 ? 0 : fd, .refusal = ""};
+	result = l->fd ? negotiate(l, name) : LINK_ABSENT;
 	if (result)
 		link_close(l, false);
 	return result;

@@ -33,6 +33,8 @@ struct link {
 
 /* name: VOLUME or VOLUME@NAME, at the caller's host. */
 enum link_result link_connect_nbd(struct link *l, const char *name);
+/* The same by TCP, at an export of that host. */
+enum link_result link_connect_tcp(struct link *l, unsigned host, const char *name);
 /* The subsystem that a host lists; NULL = none. boots: with the name of the next machine. */
 const char *link_discover(unsigned host, const struct xbd_uuid *volume, bool boots);
 enum link_result link_connect_nvme(struct link *l, unsigned host, const char *subsystem);

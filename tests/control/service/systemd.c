@@ -3,6 +3,7 @@
 #include "service.h"
 
 #include "serve/frontend/nbd/identity.h"
+#include "serve/frontend/nbd/socket.h"
 
 #define RESTART_NS (100 * NS_MS)
 #define STOP_NS	   (90 * NS_S)
@@ -136,10 +137,18 @@ uint64_t systemd_stopped_at(unsigned host)
 
 REPLACE(void, nbd_identify, int fd, const struct sockaddr_storage *peer, struct nbd_identity *id)
 {
+	char host[NBD_HOST_TEXT];
+
+	if (peer->ss_family == AF_INET) {
+		*id = (struct nbd_identity){0};
+		nbd_address_format(peer, host);
+		snprintf(id->name, sizeof(id->name), "address-%s", host);
+		return;
+	}
 	*id = (struct nbd_identity){.is_process = true,
 				    .process.pid = (uint64_t)descriptor_find(fd)->peer_pid};
 	snprintf(id->name, sizeof(id->name), "pid-%lu", id->process.pid);
 }
 
-STUB(bool, nbd_process_has_ended, process_find((pid_t)p->pid)->has_ended,
+STUB(bool, nbd_process_has_ended, p->pid &&process_find((pid_t)p->pid)->has_ended,
      const struct nbd_process *p)

@@ -51,7 +51,7 @@ foreach t : [
         'needs': 'UPGRADE_SPARES_CLIENTS UPGRADE_AWAITS_ETCD RESTART_BY_MEMBER SETTING_IS_SHARED SETTING_IS_PLAIN'},
     {'test': 'serve/frontend/nbd/test_writers', 'files': ['engine/block/order', 'serve/frontend/nbd/writer'],
         'with': [nbd, declare_dependency(link_with: nbd_served)],
-        'needs': 'LATE_WRITE RECONNECTED_WRITER REFUSED_WRITER INTERRUPTED_WRITER'},
+        'needs': 'LATE_WRITE RECONNECTED_WRITER REFUSED_WRITER DISPLACED_WRITER INTERRUPTED_WRITER'},
     {'test': 'serve/frontend/nbd/test_adoption', 'files': ['serve/frontend/nbd/option'],
         'with': [nbd, declare_dependency(link_with: nbd_served)], 'needs': 'DEFAULT_NAME_IS_VOLUME'},
     {'test': 'serve/frontend/nbd/test_strangers', 'files': ['engine/block/device', 'serve/frontend/nbd/listener'],

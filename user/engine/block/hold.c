@@ -80,20 +80,19 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 
 void blk_run_held(struct blk_channel *ch)
 {
-	enum blk_presence presence = probe_client(ch);
-	bool resumes = presence == BLK_PRESENT;
+	bool resumes = probe_client(ch) == BLK_PRESENT;
 
 	LIST_FOR_EACH_SAFE (struct blk_part, part, &ch->held, link) {
-		resumes = resumes && !must_hold(ch->blk, part) &&
+		resumes = resumes && !part->req.res && !must_hold(ch->blk, part) &&
 			  (ch->may_write || blk_order_part(part));
 		/* A FLUSH need not wait: every write was durable when it completed. */
-		if (!resumes && presence != BLK_GONE && part->req.kind != CO_FLUSH)
+		if (!resumes && !ch->fenced && !part->req.res && part->req.kind != CO_FLUSH)
 			continue;
 		list_remove(&part->link);
 		if (resumes) {
 			blk_limit_part(ch->blk, part);
 		} else {
-			part->req.res = presence == BLK_GONE ? -ESHUTDOWN : 0;
+			part->req.res = ch->fenced ? -ESHUTDOWN : part->req.res;
 			part->req.done(&part->req);
 		}
 	}
@@ -104,8 +103,10 @@ void blk_hold(struct blk *b)
 {
 	b->holds = true;
 	blk_end_active_paths(b, "the volume moves to another host");
-	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
 		blk_doubt_channel(ch);
+		ch->may_write = false; /* the next owner may record another writer */
+	}
 	list_append_all(&b->run, &b->limiter.delayed);
 	LIST_FOR_EACH_SAFE (struct blk_part, part, &b->run, link) {
 		list_remove(&part->link);

@@ -8,7 +8,10 @@
  *                 still waits for replies. The connections of one client pass this test.
  * REMOTE_WRITER   A client's first write fences the remote writers of other machines ...
  * RUNNING_WRITER  ... unless they keep writing: then the new client is fenced.
+ *
+ * The volume knows the machines that are not connected here: see `judge` in struct blk_config.
  */
+#include <errno.h>
 #include <string.h>
 
 #include "base/guard.h"
@@ -19,12 +22,16 @@
 /* A migration's source has stopped writing before its destination begins. */
 #define QUIET_NS (150 * NS_MS)
 
-static bool is_elsewhere(const struct blk_channel *other, const struct blk_channel *ch)
+bool blk_has_machine(const struct blk_channel *ch)
 {
 	static const struct blk_machine this_host;
 
-	return memcmp(&other->machine, &this_host, sizeof(this_host)) &&
-	       memcmp(&other->machine, &ch->machine, sizeof(this_host));
+	return memcmp(&ch->machine, &this_host, sizeof(this_host));
+}
+
+static bool is_elsewhere(const struct blk_channel *other, const struct blk_channel *ch)
+{
+	return blk_has_machine(other) && memcmp(&other->machine, &ch->machine, sizeof(ch->machine));
 }
 
 void blk_doubt_channel(struct blk_channel *ch)
@@ -73,6 +80,8 @@ static void fence_machine(const struct blk_channel *rival)
 			continue;
 		ch->wrote = ch->fenced = true;
 		blk_schedule(ch);
+		if (ch == rival && ch->ops->displaced)
+			ch->ops->displaced(ch);
 	}
 }
 
@@ -112,18 +121,37 @@ static bool begin_writing(struct blk_channel *ch)
 	return true;
 }
 
+/* True: the part may run. */
+static bool take_verdict(struct blk_part *part, int err)
+{
+	struct blk_channel *ch = part->request->channel;
+
+	if (err == -ESHUTDOWN)
+		ch->wrote = ch->fenced = true;
+	if (err != -EINPROGRESS)
+		part->req.res = err;
+	return !err;
+}
+
 bool blk_order_part(struct blk_part *part)
 {
 	struct blk_channel *ch = part->request->channel;
+	const struct blk_config *cfg = &ch->blk->cfg;
 	bool is_change = blk_is_change(part);
 
 	XBD_ASSERT(!ch->blk->holds && !ch->fenced);
 	if (is_change && ch->is_doubted)
 		return false;
+	if (cfg->judge && (is_change || !ch->has_begun) &&
+	    !take_verdict(part, cfg->judge(cfg->ctx, ch, is_change)))
+		return false;
 	if (!ch->has_begun)
 		doubt_others(ch); /* a late write must not change what this client has read */
 	ch->has_begun = true;
-	if (is_change)
-		ch->may_write = ch->is_writing || begin_writing(ch);
-	return !is_change || ch->may_write;
+	if (!is_change)
+		return true;
+	ch->may_write =
+		(ch->is_writing || begin_writing(ch)) &&
+		(!cfg->record_writer || take_verdict(part, cfg->record_writer(cfg->ctx, ch)));
+	return ch->may_write;
 }

@@ -66,7 +66,7 @@ uint64_t blk_limit_deadline(const struct blk *b);
 /* order.c */
 /* Another client may have taken the place of this one. */
 void blk_doubt_channel(struct blk_channel *ch);
-/* Unless ch->may_write, before each part runs. False: it has to be held. */
+/* Unless ch->may_write, before each part runs. False: it is held, or fails if it has a result. */
 bool blk_order_part(struct blk_part *part);
 
 /* path_end.c */

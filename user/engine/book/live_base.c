@@ -5,6 +5,7 @@
 
 #include "base/uuid.h"
 #include "engine/book/private.h"
+#include "engine/book/writers.h"
 #include "engine/coordinator/standby.h"
 #include "engine/core/rules.h"
 
@@ -203,7 +204,7 @@ int ledger_drop_base(struct ledger *l)
 		head.flags &= ~XBD_HEAD_FLATTENS;
 		head.hints = 0;
 	}
-	return mark_copied(l, l->live.block) ?: ledger_write(l, XBD_BOOK_HEAD, &head, sizeof(head));
+	return mark_copied(l, l->live.block) ?: ledger_write_head(l, &head, ledger_get_writers(l));
 }
 
 static void continue_flattening(struct ledger *l)

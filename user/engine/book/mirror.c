@@ -7,6 +7,7 @@
 #include "base/uuid.h"
 #include "engine/book/changes.h"
 #include "engine/book/private.h"
+#include "engine/book/writers.h"
 
 #define WHY_CHANGED "another command has changed its mirror: repeat this one"
 
@@ -32,7 +33,7 @@ static int mark_head(struct ledger *l, bool is_mirrored)
 	if (!(head.flags & XBD_HEAD_MIRRORED) == !is_mirrored)
 		return 0;
 	head.flags ^= XBD_HEAD_MIRRORED;
-	return ledger_write(l, XBD_BOOK_HEAD, &head, sizeof(head));
+	return ledger_write_head(l, &head, ledger_get_writers(l));
 }
 
 static bool is_successor(const struct xbd_book_mirror *held, const struct ledger_mirror *m)

@@ -3,13 +3,15 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/uuid.h"
 #include "engine/book/changes.h"
 #include "engine/book/private.h"
+#include "engine/book/writers.h"
 
 static int write_head(struct ledger *l, const struct xbd_book_head *head)
 {
-	return ledger_write(l, XBD_BOOK_HEAD, head, sizeof(*head));
+	return ledger_write_head(l, head, ledger_get_writers(l));
 }
 
 static int step_set_base(struct ledger *l, struct ledger_change *c)
@@ -103,6 +105,7 @@ static int prepare_rollback(struct ledger *l, struct ledger_rollback *r)
 static int step_rollback(struct ledger *l, struct ledger_change *c)
 {
 	struct ledger_rollback *r = container_of(c, struct ledger_rollback, change);
+	struct xbd_book_writers writers = *ledger_get_writers(l);
 	struct xbd_book_head head = ledger_head(l);
 
 	if (uuid_equal(&head.rollback, &c->id))
@@ -114,7 +117,9 @@ static int step_rollback(struct ledger *l, struct ledger_change *c)
 	head.flags |= XBD_HEAD_FLATTENS;
 	head.hints = ledger_stays_linked(l) ? XBD_HINT_STAYS_LINKED : 0;
 	head.rollback = c->id;
-	return write_head(l, &head);
+	if (GUARD(ROLLBACK_DISPLACES, true))
+		(void)writers_apply(&writers, &(struct writers_news){.event = WRITERS_BEGINS});
+	return ledger_write_head(l, &head, &writers);
 }
 
 const struct ledger_kind ledger_rollback_kind = {sizeof(struct ledger_rollback), step_rollback};

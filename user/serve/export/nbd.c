@@ -84,7 +84,13 @@ static void remember_writer(void *ctx, const struct nbd_identity *id, enum nbd_w
 	export_remember_writer(export_of(((struct nbd_front *)ctx)->args), id, writer);
 }
 
-static const struct nbd_writer_ops writer_ops = {recall_writer, remember_writer};
+static void note_departure(void *ctx, const struct nbd_identity *id, const struct blk_channel *ch,
+			   enum blk_departure_kind kind)
+{
+	export_note_departure(export_of(((struct nbd_front *)ctx)->args), id, ch, kind);
+}
+
+static const struct nbd_writer_ops writer_ops = {recall_writer, remember_writer, note_departure};
 
 static int open_server(void *state)
 {

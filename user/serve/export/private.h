@@ -130,6 +130,8 @@ json_t *export_control_frontend(void *ctx, const json_t *req);
 /* Requires that this host owns the volume, and room for the epochs of all shards. */
 void export_save_writer(const struct export *x, struct writer_record *r);
 /* See struct nbd_writer_ops. */
+void export_note_departure(struct export *x, const struct nbd_identity *id,
+			   const struct blk_channel *ch, enum blk_departure_kind kind);
 void export_recall_writer(struct export *x, const struct nbd_identity *id, struct blk_channel *ch);
 void export_remember_writer(struct export *x, const struct nbd_identity *id,
 			    enum nbd_writer writer);

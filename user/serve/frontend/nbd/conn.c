@@ -32,6 +32,14 @@ static void begin_writing(struct blk_channel *ch)
 		c->env->begin_writing(c->env, c);
 }
 
+static void note_displaced(struct blk_channel *ch)
+{
+	struct nbd_conn *c = ch->ctx;
+
+	if (c->env->displaced)
+		c->env->displaced(c->env, c);
+}
+
 static void request_trim(struct blk_channel *ch)
 {
 	struct nbd_conn *c = ch->ctx;
@@ -44,6 +52,7 @@ static const struct blk_channel_ops channel_ops = {.done = nbd_reply_completed,
 						   .wake = wake_conn,
 						   .probe = probe_client,
 						   .begin_writing = begin_writing,
+						   .displaced = note_displaced,
 						   .trim = request_trim};
 
 void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *channel)

@@ -71,6 +71,7 @@ struct nbd_env {
 	enum blk_presence (*probe)(struct nbd_env *env, struct nbd_conn *c);
 	/* As in struct blk_channel_ops. May be NULL. */
 	void (*begin_writing)(struct nbd_env *env, struct nbd_conn *c);
+	void (*displaced)(struct nbd_env *env, struct nbd_conn *c); /* likewise */
 	/* As in struct blk_channel_ops: time for nbd_conn_trim. May be NULL. */
 	void (*trim)(struct nbd_env *env, struct nbd_conn *c);
 	/* The client did something for which its connection gets no further. May be NULL. */

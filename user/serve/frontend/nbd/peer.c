@@ -57,6 +57,8 @@ void nbd_session_set_remote(struct nbd_session *ss)
 	if (!nbd_address_is_loopback(&ss->peer) && !ss->admission.is_shared) {
 		if (ss->peer.ss_family == AF_INET)
 			memcpy(machine.address, &in4->sin_addr, sizeof(in4->sin_addr));
+		else if (IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr)) /* as other hosts may see it */
+			memcpy(machine.address, in6->sin6_addr.s6_addr + 12, sizeof(in4->sin_addr));
 		else
 			memcpy(machine.address, &in6->sin6_addr, sizeof(in6->sin6_addr));
 	}

@@ -92,6 +92,7 @@ static void set_environment(struct nbd_server *s, const struct nbd_export *e)
 	s->env.may_begin = nbd_session_may_begin;
 	s->env.probe = nbd_session_probe;
 	s->env.begin_writing = nbd_writer_begin;
+	s->env.displaced = nbd_writer_displace;
 	s->env.trim = nbd_session_trim;
 	s->env.refused = log_refusal;
 }

@@ -51,6 +51,9 @@ struct nbd_writer_ops {
 	/* If it has one, the channel adopts it. */
 	void (*recall)(void *ctx, const struct nbd_identity *id, struct blk_channel *ch);
 	void (*remember)(void *ctx, const struct nbd_identity *id, enum nbd_writer writer);
+	/* A machine has closed its last connection. May be NULL. */
+	void (*depart)(void *ctx, const struct nbd_identity *id, const struct blk_channel *ch,
+		       enum blk_departure_kind kind);
 };
 
 struct nbd_callbacks {

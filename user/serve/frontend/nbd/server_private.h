@@ -41,6 +41,7 @@ struct nbd_session {
 	bool refused;	    /* the log was told why it gets no further */
 	bool lingers;	    /* it is closed only when the client has ended its side, too */
 	bool is_old_writer; /* its client knows: a request was refused */
+	bool has_written;   /* it, or a closed connection of its client */
 	enum nbd_use use;   /* of the client's closed connections */
 	struct nbd_identity identity;
 	struct admission admission;
@@ -148,6 +149,7 @@ void nbd_writer_open(struct nbd_session *ss);
 void nbd_writer_admit(struct nbd_session *ss);
 /* See struct nbd_env. */
 void nbd_writer_begin(struct nbd_env *env, struct nbd_conn *c);
+void nbd_writer_displace(struct nbd_env *env, struct nbd_conn *c);
 /* The channel is fenced; before replies are sent. */
 void nbd_writer_refuse(struct nbd_session *ss);
 void nbd_writer_close(struct nbd_session *ss);

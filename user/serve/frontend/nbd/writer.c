@@ -5,12 +5,13 @@
  * A process has a record from its first write until it closes its connections in good order.
  * Clients reconnect after errors, so a connection after such a close is a new use of the volume.
  *
- * An address is no proof: the same client may have written through another host meanwhile, behind a
- * virtual IP. It has a record only from a refused request until the client closes that connection.
+ * An address has a record here from its displacement or a refused request, until the client
+ * closes that connection. It may also use other hosts, which ask the volume (volume/writers.h).
  */
 #include <string.h>
 
 #include "base/guard.h"
+#include "base/minmax.h"
 #include "serve/frontend/nbd/server_private.h"
 
 static bool is_sibling(const struct nbd_session *other, const struct nbd_session *ss)
@@ -38,7 +39,7 @@ static void recall_writer(struct nbd_session *ss)
 
 void nbd_writer_open(struct nbd_session *ss)
 {
-	ss->is_old_writer = false;
+	ss->is_old_writer = ss->has_written = false;
 	ss->use = NBD_USE_NONE;
 	if (ss->server->callbacks.writers)
 		nbd_identify(ss->fd, &ss->peer, &ss->identity);
@@ -71,11 +72,22 @@ uint64_t nbd_server_find_process(const struct nbd_server *s)
 
 void nbd_writer_begin(struct nbd_env *env, struct nbd_conn *c)
 {
+	struct nbd_session *ss = nbd_session_of(c);
+	const struct nbd_callbacks *cb = &ss->server->callbacks;
+
+	ss->has_written = true;
+	if (ss->identity.is_process)
+		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_CURRENT);
+}
+
+/* The volume may lack a book, and then knows no machines. */
+void nbd_writer_displace(struct nbd_env *env, struct nbd_conn *c)
+{
 	const struct nbd_session *ss = nbd_session_of(c);
 	const struct nbd_callbacks *cb = &ss->server->callbacks;
 
-	if (ss->identity.is_process)
-		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_CURRENT);
+	if (cb->writers && GUARD(DISPLACED_WRITER, true))
+		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_OLD);
 }
 
 void nbd_writer_refuse(struct nbd_session *ss)
@@ -89,9 +101,9 @@ void nbd_writer_refuse(struct nbd_session *ss)
 	if (!ss->identity.is_process && !nbd_session_is_in_use(ss))
 		return;
 	ss->is_old_writer = true;
-	nbd_session_log_refusal(ss,
-				"another host or client may have written to the volume; restart "
-				"this client, and any proxy that it uses");
+	nbd_session_log_refusal(
+		ss, "another host or client may have written to the volume; restart "
+		    "this client, and any proxy that it uses; see \"Old NBD writers\" in xbd(7)");
 	if (cb->writers && GUARD(REFUSED_WRITER, true))
 		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_OLD);
 }
@@ -104,8 +116,8 @@ static enum nbd_use judge_use(const struct nbd_conn *c)
 									: NBD_USE_COMPLETE;
 }
 
-/* The last connection of a process decides for all. One in its handshake may have come later. */
-static bool has_process_finished(struct nbd_session *ss)
+/* The last connection of a client decides for all. One in its handshake may have come later. */
+static enum nbd_use end_use(struct nbd_session *ss)
 {
 	enum nbd_use own = judge_use(&ss->conn), use = own > ss->use ? own : ss->use;
 	struct nbd_server *s = ss->server;
@@ -115,19 +127,31 @@ static bool has_process_finished(struct nbd_session *ss)
 		if (!is_sibling(o, ss) || o->conn.state < NBD_COMMAND)
 			continue;
 		o->use = use > o->use ? use : o->use;
+		o->has_written |= ss->has_written;
+		o->channel.judged_in = max_u64(o->channel.judged_in, ss->channel.judged_in);
 		is_last = false;
 	}
-	return is_last && use == NBD_USE_COMPLETE;
+	return is_last ? use : NBD_USE_NONE;
 }
 
 void nbd_writer_close(struct nbd_session *ss)
 {
 	const struct nbd_callbacks *cb = &ss->server->callbacks;
+	bool has_given_up = ss->is_old_writer && ss->conn.has_left && !has_refused_sibling(ss);
+	enum nbd_use use;
 
 	if (!cb->writers)
 		return;
-	if (ss->identity.is_process
-		    ? has_process_finished(ss)
-		    : ss->is_old_writer && ss->conn.has_left && !has_refused_sibling(ss))
+	use = end_use(ss);
+	if (ss->identity.is_process ? use == NBD_USE_COMPLETE
+				    : has_given_up || (use == NBD_USE_COMPLETE && ss->has_written &&
+						       ss->channel.fenced))
 		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_NEW);
+	if (!blk_has_machine(&ss->channel) || !cb->writers->depart)
+		return;
+	if (has_given_up)
+		cb->writers->depart(cb->ctx, &ss->identity, &ss->channel, BLK_GAVE_UP);
+	else if (use == NBD_USE_COMPLETE)
+		cb->writers->depart(cb->ctx, &ss->identity, &ss->channel,
+				    ss->has_written ? BLK_FINISHED : BLK_HAS_READ);
 }

@@ -16,6 +16,7 @@
 /* Of the only client: this process, or its address. */
 static enum nbd_writer record;
 static struct nbd_identity recorded;
+static bool address_is_old;
 static struct sockaddr_storage address;
 
 static void recall(void *ctx, const struct nbd_identity *id, struct blk_channel *ch)
@@ -31,6 +32,8 @@ static void remember(void *ctx, const struct nbd_identity *id, enum nbd_writer w
 {
 	recorded = *id;
 	record = writer;
+	if (!id->is_process)
+		address_is_old = writer == NBD_WRITER_OLD;
 }
 
 static void start_server(struct fixture *f)
@@ -48,6 +51,7 @@ static struct fixture *start(void **state)
 	struct fixture *f = *state;
 
 	record = NBD_WRITER_NEW;
+	address_is_old = false;
 	f->cfg.tcp = &address;
 	f->cfg.callbacks.writers = &ops;
 	start_server(f);
@@ -226,6 +230,28 @@ static void a_refused_address_stays_fenced_until_its_client_hangs_up(void **stat
 	close(fd);
 }
 
+/* The block layer would take a loopback address for this host. */
+static int connect_from_machine(struct fixture *f)
+{
+	int fd = connect_tcp(f);
+
+	LIST_LAST(struct blk_channel, &f->blk.channels, link)->machine.address[0] = 1;
+	return fd;
+}
+
+static void a_displaced_address_stays_fenced_without_a_refusal(void **state)
+{
+	struct fixture *f = start(state);
+	int fd = connect_from_machine(f), next;
+
+	assert_int_equal(write_block(f, fd, 1), 0);
+	next = ready(f);
+	assert_int_equal(write_block(f, next, 2), 0);
+	close(next);
+	restart_server(f, fd);
+	assert_true(address_is_old);
+}
+
 static void a_write_of_a_closed_socket_does_not_undo_a_later_one(void **state)
 {
 	struct fixture *f = start(state);
@@ -311,6 +337,7 @@ int main(void)
 		TEST(a_process_is_new_if_it_connects_directly_after_closing),
 		TEST(a_process_that_gives_up_on_a_request_keeps_its_record),
 		TEST(a_refused_address_stays_fenced_until_its_client_hangs_up),
+		TEST(a_displaced_address_stays_fenced_without_a_refusal),
 		TEST(a_write_of_a_closed_socket_does_not_undo_a_later_one),
 		TEST(connections_of_one_client_write_whenever_they_were_opened),
 		cmocka_unit_test(a_reused_pid_is_another_process),

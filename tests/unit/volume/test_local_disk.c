@@ -125,17 +125,15 @@ static void a_failed_or_short_read_gives_no_data(void **state)
 /* Returns the former one. */
 static unsigned set_request_limit(const char *device, unsigned kib)
 {
-	char attr[96], former[16];
-	FILE *f;
+	char attr[96], former[16] = "";
+	int fd;
 
 	snprintf(attr, sizeof(attr), "/sys/block%s/queue/max_sectors_kb", strrchr(device, '/'));
-	f = fopen(attr, "r+e");
-	if (!f)
+	fd = open(attr, O_RDWR | O_CLOEXEC);
+	if (fd < 0)
 		skip();
-	assert_non_null(fgets(former, sizeof(former), f));
-	rewind(f);
-	fprintf(f, "%u", kib);
-	assert_int_equal(fclose(f), 0);
+	assert_true(pread(fd, former, sizeof(former) - 1, 0) > 0 && dprintf(fd, "%u", kib) > 0);
+	close(fd);
 	return (unsigned)strtoul(former, NULL, 10);
 }
 

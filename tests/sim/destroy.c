@@ -3,6 +3,7 @@
  * Blocks lose all their copies, live or in history. Only reads of those blocks may fail, and the
  * checker accepts no other content for them. The cluster must converge before they are overwritten.
  */
+#include "base/uuid.h"
 #include "rstore.h"
 #include "snapshots.h"
 
@@ -71,11 +72,26 @@ static struct xbd_list_entry pick_version(struct sim *s, unsigned *shard, uint32
 	return live;
 }
 
+/* The source of a move keeps the only good copies, and is down until it has been replaced. */
+static bool spares_absent_source(struct sim *s)
+{
+	struct host *h = s->leaving ? &s->host[__builtin_ctz(s->leaving)] : NULL;
+
+	if (!h || !s->history || !h->alive || !prng_percent(&s->fault, 60))
+		return false;
+	node_crash(h);
+	sim_after(s, prng_range(&s->fault, 300, 3000) * MS, EV_BOOT, h->id, 0, 0, NULL);
+	return true;
+}
+
 void destroy_fault(struct sim *s)
 {
+	bool spares_source = spares_absent_source(s);
+
 	for (uint32_t tries = 0, hits = 0; tries < 32 && hits < 2; tries++) {
 		uint32_t n = prng_below(&s->fault, s->opt.blocks);
-		uint32_t spared = prng_below(&s->fault, 4 * s->opt.n);
+		uint32_t spared = spares_source ? (uint32_t)__builtin_ctz(s->leaving)
+						: prng_below(&s->fault, 4 * s->opt.n);
 		unsigned shard = n >= s->chk.boundary;
 		struct xbd_list_entry e = pick_version(s, &shard, n);
 
@@ -90,6 +106,63 @@ void destroy_fault(struct sim *s)
 				rot_copy(s->host[i].disk, shard,
 					 s->first_block + n - s->shard_base[shard], &e);
 	}
+}
+
+/* Damage that no store knows of does not count: a disk may cause it at any moment. */
+static bool is_bad_elsewhere(const struct mdisk *d, unsigned shard, uint32_t block, uint64_t ver)
+{
+	unsigned copies = 0;
+
+	for (uint32_t i = 0; i < d->sim->opt.n; i++) {
+		const struct mdisk *other = d->sim->host[i].disk;
+		const struct mblock *b = other == d ? NULL : find_copy(other, shard, block, ver);
+
+		if (b && !b->bad)
+			return false;
+		copies += b != NULL;
+	}
+	return copies;
+}
+
+static void check_last_copy(struct mdisk *d, const struct snapshot *snap, uint32_t n, bool retires)
+{
+	struct sim *s = d->sim;
+	unsigned shard = n >= s->chk.boundary;
+	uint32_t block = s->first_block + n - s->shard_base[shard];
+	const struct xbd_list_entry *e = cuts_find_entry(s, shard, snap->cut[shard], n);
+	struct mblock *b = e ? mhistory_view(d, shard, block, snap->cut[shard]) : NULL;
+
+	if (!b || b->ver != e->ver)
+		return;
+	b->is_last =
+		(b->is_last || !retires) && !b->rot && is_bad_elsewhere(d, shard, block, b->ver);
+	if (b->is_last && retires)
+		sim_fail(s,
+			 "invariant 23: node %u retires the last good copy of block %u of snapshot "
+			 "%s",
+			 d->host, n, snap->name);
+}
+
+static bool is_member(const struct xbd_state *st)
+{
+	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
+		if (uuid_equal(&st->rec.member[i], &st->store))
+			return true;
+	return false;
+}
+
+void destroy_check_state(struct mdisk *d, unsigned shard, const struct xbd_state *st)
+{
+	struct sim *s = d->sim;
+
+	if (!s->history || s->blind || is_member(st) ||
+	    (!st->retired && st->rec.bal == d->shard[shard].state.rec.bal))
+		return;
+	FOR_SNAPSHOTS(s, snap)
+	for (uint32_t n = 0; snapshot_is_live(snap) && !snap->is_of_parent && n < s->opt.blocks;
+	     n++)
+		if ((n >= s->chk.boundary) == shard)
+			check_last_copy(d, snap, n, st->retired);
 }
 
 /* The shadow of a real store misses damage to a write that was still in flight. */

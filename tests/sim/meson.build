@@ -181,6 +181,12 @@ test('simulator, history in the real store with mapped extents', by_length,
     args: [sim, '--scenario', 'history', '--set', 'real_store=1', '--set', 'shards=2', '--set', 'blocks=128',
         '--seeds', sanitized ? '100' : '60|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
+args = ['--scenario', 'history', '--set', 'real_store=0', '--set', 'n=4', '--set', 'witness=0', '--set', 'move_ms=300',
+    '--set', 'destroy_ms=200']
+test('simulator, absent nodes have the last copies', by_length,
+    args: [sim, '--seeds', sanitized ? '50' : '150|3000', '--jobs', '2'] + args, suite: 'sim', timeout: 600)
+test('simulator, rules switched off, last copies', sim, args: ['--seeds', '3000', '--must-find', 'K21_SALVAGE'] + args,
+    suite: ['sim', 'full'], timeout: 600)
 # The ranges of seeds that must find a rule were chosen with these options.
 pinned = ['--set', 'co_regions=64', '--set', 'networks=0', '--set', 'allocate=0',
     '--set', 'gather_ms=30']

@@ -25,6 +25,7 @@ struct mblock {
 	uint8_t flags;	      /* XBD_F_TRIM */
 	bool rot;	      /* content damaged */
 	bool bad;	      /* ... and the store knows */
+	bool is_last;	      /* the only good copy when its store learned that it has left */
 	bool unsure;	      /* shadow: a crash may have changed it */
 	bool is_repaired;     /* shadow: its last change was a REPAIR */
 	uint64_t at;	      /* shadow: when it was written */
@@ -119,6 +120,9 @@ size_t mhistory_list_cuts(const struct mshard *sh, uint64_t from, struct xbd_cut
 void mhistory_tick(struct mdisk *d);
 void mhistory_crash(struct mdisk *d);
 bool mhistory_is_damaged(const struct mshard *sh);
+
+/* destroy.c: invariant 23. The disk is about to get this state. */
+void destroy_check_state(struct mdisk *d, unsigned shard, const struct xbd_state *st);
 
 /* The model as a store. */
 void store_trace(const struct sim *s, unsigned node, const struct store_op *op,

@@ -199,7 +199,7 @@ int cmd_node_set(struct cli *c)
 
 int cmd_node_remove(struct cli *c)
 {
-	if (cli_open(c) || cli_result(c, node_remove(&c->cluster, c->line.arg[0])))
+	if (cli_open(c) || cli_result(c, node_remove(&c->cluster, c->line.arg[0], false)))
 		return CMD_FAILED;
 	cli_print(c, "node %s: removed\n", c->line.arg[0]);
 	return cli_pack(c, "{s:s, s:b}", "name", c->line.arg[0], "removed", true);

@@ -81,6 +81,12 @@ static int check_export(const struct owner *o, const struct meta_volume *v,
 	return 0;
 }
 
+json_t *owner_describe_node(const struct meta_node *n)
+{
+	return json_pack("{s:s, s:s, s:s, s:s}", "name", n->name, "addr", n->addr, "more", n->more,
+			 "store", UUID_TEXT(&n->store));
+}
+
 int owner_explain_refusal(struct cluster *cl, int err)
 {
 	if (err != -EPROTO)

@@ -49,6 +49,8 @@ int owner_query(struct owner *o, const struct meta_volume *v, struct daemon_stat
 int owner_find(struct owner *o, const struct meta_volume *v, struct daemon_status **out);
 /* Sends a request to the owner that was found, and takes its reference. answer may be NULL. */
 int owner_call(const struct owner *o, const struct meta_volume *v, json_t *req, json_t **answer);
+/* For a request to the owner. */
+json_t *owner_describe_node(const struct meta_node *n);
 /* Returns err, the result of a request. If the owner has refused that, adds a remedy. */
 int owner_explain_refusal(struct cluster *cl, int err);
 /* Does this error of a request mean that another owner may be found? */

@@ -144,6 +144,28 @@ json_t *volume_handle_replicas(void *ctx, const json_t *req)
 	return json_pack("{s:i}", "busy", busy);
 }
 
+/* {"cmd":"salvage","node":...,"shard":INDEX}: see co_salvage(). The caller repeats the request. */
+json_t *volume_handle_salvage(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+	const json_t *index = json_object_get(req, "shard");
+	struct co_counters n;
+	const char *why;
+	int at;
+
+	if (!json_is_integer(index) || (uint64_t)json_integer_value(index) >= vol->cfg->nshards)
+		return json_pack("{s:s}", "error", "invalid shard in the request");
+	at = volume_find_or_add_node(vol, json_object_get(req, "node"), &why);
+	if (at < 0)
+		return json_pack("{s:s}", "error", why);
+	(void)co_salvage(vol->co, volume_now(vol), (uint32_t)json_integer_value(index),
+			 (uint8_t)at);
+	volume_wake(vol);
+	volume_set_places(vol);
+	co_counters(vol->co, &n);
+	return json_pack("{s:I}", "repaired", (json_int_t)(n.repairs + n.kept_repairs));
+}
+
 /*
  * {"cmd":"set_witness","node":...} makes that node the witness of all shards, and with
  * "leaves":true instead the witness leaves. Shards that are busy are skipped: the caller repeats

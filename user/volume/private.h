@@ -155,6 +155,7 @@ json_t *volume_handle_move(void *ctx, const json_t *req);
 json_t *volume_handle_pause(void *ctx, const json_t *req);
 json_t *volume_handle_cancel(void *ctx, const json_t *req);
 json_t *volume_handle_replicas(void *ctx, const json_t *req);
+json_t *volume_handle_salvage(void *ctx, const json_t *req);
 json_t *volume_handle_witness(void *ctx, const json_t *req);
 /* One that has come by way of the records: see record_watch_ops. */
 json_t *volume_handle_relayed(void *ctx, const json_t *req);

@@ -427,6 +427,7 @@ const struct admin_handler volume_handlers[] = {
 	{"cancel_moves", volume_handle_cancel},
 	{"set_replicas", volume_handle_replicas},
 	{"set_witness", volume_handle_witness},
+	{"salvage", volume_handle_salvage},
 	{"book", volume_handle_book},
 	{"read_records", handle_read_records},
 	{"take", handle_take},
@@ -448,6 +449,7 @@ const struct admin_handler volume_relay_handlers[] = {
 	{"cancel_moves", volume_handle_cancel},
 	{"set_replicas", volume_handle_replicas},
 	{"set_witness", volume_handle_witness},
+	{"salvage", volume_handle_salvage},
 	{"book", volume_handle_book},
 	{NULL, NULL},
 };

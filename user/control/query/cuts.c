@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/cuts.h"
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "control/query/damage.h"
 #include "engine/core/record.h"
@@ -146,6 +147,58 @@ struct snapshot_health cuts_judge(const struct cuts *c, const struct xbd_book_sn
 		all.held += (uint64_t)h.kept * XBD_BLOCK_SIZE;
 	}
 	return all;
+}
+
+/* A member without damage may just lack the block, and one that is away may be the one with it. */
+static bool may_lack_live_blocks(const struct copies *c)
+{
+	unsigned members = 0, replies = 0;
+
+	META_MEMBERS (c->v->shards, k) {
+		const struct copy *copy = &c->of[0][k];
+
+		if (copy->damaged)
+			return true;
+		members++;
+		replies += copy->here && copy->counted && copy->synced;
+	}
+	return replies <= members / 2;
+}
+
+/* part: the one shard of v. Snapshots that only clones or holds need are in the book too. */
+static bool may_lack_history(struct cluster *cl, const struct nodes *nodes,
+			     const struct meta_volume *v, const struct meta_volume *part)
+{
+	uint32_t shard = (uint32_t)(part->shards - v->shards);
+	AUTO(book_blocks) book = {0};
+	struct cuts c = {0};
+	bool may_lack = book_read_snapshots(cl, nodes, v, &book) || cuts_ask(&c, cl, nodes, part);
+
+	for (size_t i = 0; !may_lack && i < book.n; i++) {
+		const struct xbd_book_snapshot *s = &book.at[i].snapshot;
+		struct holders h;
+
+		if (shard >= s->nshards)
+			continue;
+		h = find_holders(&c, 0, s->cut[shard]);
+		may_lack = !h.good || h.good != h.whole;
+	}
+	cuts_release(&c);
+	return may_lack;
+}
+
+bool cuts_may_need_former(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_volume *v, uint32_t shard)
+{
+	struct meta_volume part = *v;
+	AUTO(copies) c = {0};
+
+	XBD_ASSERT(shard < v->nshards);
+	part.shards += shard;
+	part.nshards = 1;
+	return copies_ask(&c, cl, nodes, &part) || may_lack_live_blocks(&c) ||
+	       GUARD(FORMER_KEEPS_HISTORY,
+		     c.has_unlisted_book || may_lack_history(cl, nodes, v, &part));
 }
 
 /* Are all replicas that reply whole for the same cuts? */

@@ -50,6 +50,13 @@ struct snapshot_health {
 
 struct snapshot_health cuts_judge(const struct cuts *c, const struct xbd_book_snapshot *s);
 
+/*
+ * May a replica that has left this shard hold the only good copy of a block, live or in a snapshot?
+ * False only if the members report that they have all, without damage.
+ */
+bool cuts_may_need_former(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_volume *v, uint32_t shard);
+
 /* Fills in what struct copies has about snapshots. Costs nothing for a volume without a book. */
 int cuts_survey_all(struct copies *copies, size_t n, struct cluster *cl, const struct nodes *nodes);
 

@@ -246,15 +246,6 @@ int damage_survey(struct copies *c, struct cluster *cl, const struct nodes *node
 	return err;
 }
 
-bool damage_has_lost_blocks(struct cluster *cl, const struct nodes *nodes,
-			    const struct meta_volume *v)
-{
-	AUTO(copies) c = {0};
-
-	return copies_ask(&c, cl, nodes, v) || damage_survey(&c, cl, nodes) || c.lost.bytes ||
-	       c.lost.is_partial || c.lost_records;
-}
-
 int damage_find(struct damage_search *d, const struct damage_view *view, struct lost_blocks *out)
 {
 	struct scan s = {d,	      view->shard,

@@ -9,9 +9,6 @@
 
 /* For the live volume. Costs nothing unless all replicas of a shard have damage. 0 or -ENOMEM. */
 int damage_survey(struct copies *c, struct cluster *cl, const struct nodes *nodes);
-/* May a store that has left hold the only good copy of a block? */
-bool damage_has_lost_blocks(struct cluster *cl, const struct nodes *nodes,
-			    const struct meta_volume *v);
 
 struct damage_search {
 	struct cluster *cl;

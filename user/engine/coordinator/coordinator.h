@@ -364,6 +364,12 @@ int co_move_cancel(struct co *co, uint64_t now_ns, uint32_t index, uint8_t to);
 int co_add_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot, uint8_t node);
 int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot);
 /*
+ * This node holds a replica that has left. It is CO_REPLICA_LEFT in a free slot until the members
+ * have its good copies, and is then retired. The call may be repeated. -EBUSY: the shard is
+ * opening, has no free slot, or the node is a member; -EINVAL; -XBD_EFENCED.
+ */
+int co_salvage(struct co *co, uint64_t now_ns, uint32_t index, uint8_t node);
+/*
  * The witness of a shard becomes this node, which has the given store. It is done when the slot is
  * CO_REPLICA_SYNCED. With XBD_SLOT_NONE the witness leaves once there are three members, as after
  * co_add_replica() on a pair, and its slot becomes CO_REPLICA_NONE. The call may be repeated.

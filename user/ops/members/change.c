@@ -220,7 +220,7 @@ static int remove_nodes(struct site *s, const json_t *host, bool force)
 			cluster_note(&s->cl, "node %s stays registered: drain and remove it",
 				     n->name);
 		else
-			err = node_remove(&s->cl, n->name);
+			err = node_remove(&s->cl, n->name, force);
 	}
 	return err;
 }

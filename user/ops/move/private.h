@@ -61,8 +61,6 @@ int move_query(struct move *m);
 int move_reload(struct move *m);
 /* `edit` gets a fresh m->op.v, and adds commit_put_volume to store it. Repeats after a conflict. */
 int move_edit(struct move *m, int (*edit)(struct move *m, struct commit *commit));
-/* For a request to the owner. */
-json_t *move_describe_node(const struct meta_node *n);
 /* Sends the changes to the owner. */
 int move_send(struct move *m, const char *cmd);
 /* The one wait loop: until `look` finds nothing open, or there is no progress. */

@@ -9,7 +9,7 @@
 #include "base/guard.h"
 #include "control/query/ask.h"
 #include "ops/move/private.h"
-#include "control/query/damage.h"
+#include "control/query/cuts.h"
 #include "ops/volume/shards.h"
 
 #define ASK_TIMEOUT_MS 1000u
@@ -137,13 +137,13 @@ void replace_drop_old(struct move *m)
 	struct deadline d = {COPIES_REST_MS};
 	int err;
 
-	if (!which ||
-	    GUARD(REPLACE_KEEPS_LAST_COPY, damage_has_lost_blocks(m->cl, &m->op.nodes, &m->op.v))) {
-		free(which);
+	if (!which)
 		return;
-	}
 	FOR_CHANGES (m, c)
-		which[c->index] = c->from == c->to;
+		which[c->index] =
+			c->from == c->to &&
+			!GUARD(REPLACE_KEEPS_LAST_COPY,
+			       cuts_may_need_former(m->cl, &m->op.nodes, &m->op.v, c->index));
 	do
 		err = drop_replaced(m, which);
 	while (err == -EBUSY && !cluster_wait(m->cl, &d));

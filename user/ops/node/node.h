@@ -32,8 +32,8 @@ void node_forget_store(struct commit *c, const struct xbd_uuid *store);
 /* The record of a node and what it answers itself. */
 int node_ask(struct cluster *cl, const char *name, struct meta_node *n, struct xbd_info *info);
 
-/* remove.c: forget a node that no volume lies on. */
-int node_remove(struct cluster *cl, const char *name);
+/* remove.c: forget a node that no volume lies on; with `force`, also one with a last good copy. */
+int node_remove(struct cluster *cl, const char *name, bool force);
 
 /* backup.c: backups of the metadata. */
 

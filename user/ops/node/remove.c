@@ -83,7 +83,7 @@ static int remove_locked(struct cluster *cl, const struct meta_node *n)
 }
 
 /* The edit lock of a store announces its removal: see node_check_staying(). */
-int node_remove(struct cluster *cl, const char *name)
+int node_remove(struct cluster *cl, const char *name, bool force)
 {
 	struct meta_node n;
 	int err = meta_node_get(cl->meta, name, &n);
@@ -92,6 +92,9 @@ int node_remove(struct cluster *cl, const char *name)
 		return cluster_result(cl, err);
 	if (check_empty(cl, name) == -EBUSY) /* a refusal should not disturb other commands */
 		return -EBUSY;
+	err = force ? 0 : GUARD(REMOVE_KEEPS_LAST_COPY, leftovers_check_unneeded(cl, name));
+	if (err)
+		return err;
 	err = claim_take(cl, &(struct claim){CLAIM_EDIT, n.store}, CLAIM_WAIT_MS)
 		      ?: remove_locked(cl, &n);
 	claim_release(cl, &(struct claim){CLAIM_EDIT, n.store});

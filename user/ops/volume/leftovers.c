@@ -3,12 +3,14 @@
 
 #include "base/guard.h"
 #include "control/meta/move.h"
+#include "control/query/cuts.h"
 #include "control/query/holdings.h"
 #include "control/query/revision.h"
+#include "engine/core/record.h"
 #include "sys/io/clock.h"
 #include "ops/next_step.h"
 #include "ops/volume/intents.h"
-#include "control/query/damage.h"
+#include "ops/volume/salvage.h"
 #include "ops/volume/shards.h"
 
 #define PERMIT_MS      1000
@@ -21,6 +23,7 @@ struct sweep {
 	struct meta_intents intents;
 	struct meta_volumes volumes; /* sorted by UUID */
 	int left;
+	struct xbd_uuid stalled; /* a volume whose other shards would each take the timeout too */
 	struct {
 		struct xbd_uuid volume; /* zero = none */
 		struct permit permit;
@@ -104,6 +107,48 @@ static bool drop_holding(struct sweep *s, const struct holding *h, const struct 
 	return true;
 }
 
+static bool is_needed(struct cluster *cl, const struct nodes *nodes, const struct holding *h,
+		      const struct meta_volume *v)
+{
+	return !nodes->node[h->node].witness &&
+	       cuts_may_need_former(cl, nodes, v, (uint32_t)(find_shard(v, h) - v->shards));
+}
+
+/* A disk that was declared lost may have served on. Its promise would then fence the owner. */
+static int check_promise(struct sweep *s, const struct holding *h)
+{
+	for (const struct holding *o = s->holdings.all; o < s->holdings.all + s->holdings.n; o++)
+		if (o->id == h->id && uuid_equal(&o->rec.volume, &h->rec.volume) &&
+		    !rec_is_newer(&h->rec, &o->rec) && o != h && o->promised >= h->promised)
+			return 0;
+	return cluster_fail(s->cl, -XBD_ESTALE, "it has a later epoch than the members");
+}
+
+static bool salvage_holding(struct sweep *s, const struct holding *h, const struct meta_volume *v)
+{
+	const struct meta_node *n = &s->nodes->node[h->node];
+	int err;
+
+	if (!node_works(&s->nodes->live[h->node]) || uuid_equal(&s->stalled, &v->uuid) ||
+	    obtain_permit(s, &v->uuid, v))
+		return false;
+	err = check_promise(s, h)
+		      ?: salvage_replica(s->cl, v, (uint32_t)(find_shard(v, h) - v->shards), n);
+	if (err == -ERR_STALLED)
+		s->stalled = v->uuid;
+	if (err)
+		cluster_note(s->cl,
+			     "node %s keeps its former replica of shard %u of volume %s, which may "
+			     "have the only good copy of a block: %s",
+			     n->name, h->id, v->name, s->cl->why);
+	else
+		cluster_note(s->cl,
+			     "freed shard %u of volume %s on node %s: its good copies of damaged "
+			     "blocks are on the other replicas now",
+			     h->id, v->name, n->name);
+	return !err;
+}
+
 /* The claim and the version keep out a move back to this node. */
 static bool drop_excluded(struct sweep *s, const struct holding *h, const struct meta_volume *v)
 {
@@ -111,11 +156,13 @@ static bool drop_excluded(struct sweep *s, const struct holding *h, const struct
 	bool dropped;
 
 	if (!holdings_exclude(&s->holdings, h) ||
-	    GUARD(SWEEP_KEEPS_LAST_COPY, damage_has_lost_blocks(s->cl, s->nodes, v)) ||
 	    GUARD(SWEEP_STEP_LOCK, claim_take(s->cl, &claim, 0)))
 		return false;
 	s->last.volume = (struct xbd_uuid){0}; /* a permit from before the claim is of no use */
-	dropped = drop_holding(s, h, v, v->name, "its replica has moved to another node");
+	if (GUARD(SWEEP_KEEPS_LAST_COPY, is_needed(s->cl, s->nodes, h, v)))
+		dropped = salvage_holding(s, h, v);
+	else
+		dropped = drop_holding(s, h, v, v->name, "its replica has moved to another node");
 	claim_release(s->cl, &claim);
 	return dropped;
 }
@@ -193,6 +240,30 @@ int leftovers_free(struct cluster *cl, const struct nodes *nodes, const char *no
 						  .n = NUMBER(unknown[i])));
 	free(unknown);
 	return err < 0 ? err : 0;
+}
+
+int leftovers_check_unneeded(struct cluster *cl, const char *node)
+{
+	AUTO(nodes) nodes = {0};
+	AUTO(sweep) s = {.cl = cl, .nodes = &nodes};
+	int err = nodes_query(cl, &nodes) ?: begin_sweep(&s);
+
+	for (size_t i = 0; !err && i < s.holdings.n; i++) {
+		const struct holding *h = &s.holdings.all[i];
+		const struct meta_volume *v = find_volume(&s, &h->rec.volume);
+
+		if (!h->retired && !strcmp(nodes.node[h->node].name, node) &&
+		    node_works(&nodes.live[h->node]) && find_shard(v, h) &&
+		    is_needed(cl, &nodes, h, v))
+			err = cluster_fail(
+				cl, -EBUSY,
+				"node %s may have the only good copy of a block of volume %s: "
+				"start "
+				"the nodes that are down and run \"xbd rebalance\", or see \"Lost "
+				"blocks\" in xbd(7)",
+				node, v->name);
+	}
+	return err;
 }
 
 int leftovers_count_unknown(struct cluster *cl, const struct meta_node *n)

@@ -16,6 +16,8 @@
 int leftovers_sweep(struct cluster *cl, const struct nodes *nodes, bool drop, int *unknown);
 /* For a command: a sweep, and a note if `node`, or with NULL any node, has unknown shards. */
 int leftovers_free(struct cluster *cl, const struct nodes *nodes, const char *node);
+/* -EBUSY: the node runs, and has a former replica that the members may still need. */
+int leftovers_check_unneeded(struct cluster *cl, const char *node);
 /* The unknown shards of one node, which need not be in the metadata; 0 if it does not tell. */
 int leftovers_count_unknown(struct cluster *cl, const struct meta_node *n);
 /* For the holder of the volume's edit claim: drops the shards that its record never got. */

@@ -21,6 +21,7 @@ ops_src += files(
     'request.c',
     'restorable.c',
     'reservation.c',
+    'salvage.c',
     'scratch.c',
     'shards.c',
     'space.c',

@@ -35,13 +35,18 @@ static uint8_t choose_at_random(struct co *co, uint8_t slots)
 	return (uint8_t)first_bit(slots);
 }
 
-/* A replica that is whole for the newest cut that the target needs; XBD_SLOT_NONE = none. */
+/*
+ * A replica that is whole for the newest cut that the target needs; XBD_SLOT_NONE = none. A store
+ * that has left need not be whole to have a good copy, so the target's own view will do then.
+ */
 static uint8_t choose_source(struct co_shard *sh, uint8_t target, uint8_t listed)
 {
 	for (uint32_t i = sh->history.ncuts; i--;) {
 		const struct co_cut *c = &sh->history.cut[i];
 		uint8_t slots = c->whole & listed & (uint8_t)~bit8(target);
 
+		if (!slots && sh->history.formers)
+			slots = c->whole & bit8(target) ?: c->whole & sh->history.formers;
 		if (slots && find_needy_slots(sh, c) >> target & 1)
 			return choose_at_random(sh->co, slots & (uint8_t)~c->damaged ?: slots);
 	}
@@ -52,6 +57,7 @@ static uint8_t choose_source(struct co_shard *sh, uint8_t target, uint8_t listed
 static void begin_fill(struct co_shard *sh, uint8_t source, uint8_t target)
 {
 	struct co_fill *f = sh->co->fill;
+	uint8_t formers = sh->history.formers;
 	bool has_all = true, has_any = false;
 	uint64_t since = 0;
 
@@ -64,6 +70,11 @@ static void begin_fill(struct co_shard *sh, uint8_t source, uint8_t target)
 			co_cuts_order(sh, &c->add, bit8(target));
 			has_all = false;
 		}
+		if (c->filling) { /* a store that has left is read in the next fill if it lacks one
+				   */
+			co_cuts_order(sh, &c->add, sh->history.formers & (uint8_t)~c->present);
+			formers &= c->present;
+		}
 	}
 	if (!has_all)
 		return;
@@ -74,6 +85,7 @@ static void begin_fill(struct co_shard *sh, uint8_t source, uint8_t target)
 	f->epoch = sh->epoch;
 	f->slot[FILL_SOURCE] = source;
 	f->slot[FILL_TARGET] = target;
+	f->formers = formers;
 	f->since = since;
 	f->progress_at = sh->co->now;
 }
@@ -113,9 +125,10 @@ static void end_fill(struct co_fill *f)
 	struct co_shard *sh = f->sh;
 	struct co_history *h = &sh->history;
 	uint8_t target = bit8(f->slot[FILL_TARGET]);
+	bool is_done = !f->has_failed && !(h->formers & ~f->formers);
 
 	f->sh = NULL;
-	h->pause_ns = f->has_failed ? backoff_next(h->pause_ns, LOOK_NS, PAUSE_MAX_NS) : 0;
+	h->pause_ns = is_done ? 0 : backoff_next(h->pause_ns, LOOK_NS, PAUSE_MAX_NS);
 	h->look_at = sh->co->now + h->pause_ns;
 	if (f->has_failed) {
 		for (unsigned side = 0; side < FILL_SIDES; side++)
@@ -128,6 +141,7 @@ static void end_fill(struct co_fill *f)
 		if (!c->filling)
 			continue;
 		c->damaged &= (uint8_t)~target; /* the store reports again what is left */
+		c->searched |= is_done ? target : 0;
 		co_cuts_order(sh, &c->seal, target);
 	}
 }
@@ -181,8 +195,9 @@ static void continue_fill(struct co_fill *f)
 	enum region_answer answer = REGION_NEXT;
 	bool is_busy = false;
 
-	f->has_failed |=
-		needed & ~co_slots_usable(f->sh) || f->sh->co->now - f->progress_at >= STALLED_NS;
+	f->formers &= f->sh->history.formers;
+	f->has_failed |= needed & ~(co_slots_usable(f->sh) | f->sh->history.formers) ||
+			 f->sh->co->now - f->progress_at >= STALLED_NS;
 	if (f->has_failed) {
 		end_fill(f);
 		return;
@@ -238,7 +253,7 @@ static bool take_regions(struct co_fill *f, const struct xbd_msg *m)
 	return false;
 }
 
-bool co_fill_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+bool co_fill_receive(struct co_shard *sh, const struct xbd_msg *m)
 {
 	struct co_fill *f = sh->co->fill;
 	bool is_taken;
@@ -247,7 +262,7 @@ bool co_fill_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 		return false;
 	is_taken = m->h.type == XBD_T_REGIONS_R && take_regions(f, m);
 	for (uint32_t i = 0; i < FILL_WORKERS && !is_taken; i++)
-		is_taken = co_views_receive(f, &f->worker[i], slot, m);
+		is_taken = co_views_receive(f, &f->worker[i], m);
 	if (is_taken)
 		f->progress_at = f->due_at = sh->co->now;
 	return is_taken;

@@ -11,6 +11,6 @@
 void co_fill_tick(struct co_shard *sh);
 uint64_t co_fill_deadline(const struct co_shard *sh);
 /* False = the message is not for a fill. */
-bool co_fill_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
+bool co_fill_receive(struct co_shard *sh, const struct xbd_msg *m);
 
 #endif

@@ -2,6 +2,7 @@
 #include "engine/coordinator/history/history.h"
 
 #include "engine/coordinator/history/fill.h"
+#include "engine/coordinator/recovery/salvage.h"
 #include "engine/coordinator/history/sync.h"
 #include "engine/coordinator/history/take.h"
 #include "engine/coordinator/state/awake.h"
@@ -21,6 +22,7 @@ void co_history_tick(struct co_shard *sh)
 	co_take_seal(sh);
 	if (sh->members.reseal)
 		co_cuts_reseal(sh);
+	co_salvage_tick(sh);
 	co_fill_tick(sh);
 	co_cut_sync_tick(sh);
 }

@@ -13,6 +13,8 @@ static bool is_reachable(const struct co_shard *sh, uint8_t slot)
 {
 	const struct co_replica *r = &sh->replica[slot];
 
+	if (sh->history.formers >> slot & 1)
+		return true;
 	return co_slots_of_members(sh) >> slot & 1 && r->state >= REPLICA_VOTER && r->link.alive &&
 	       sh->recovery.accepted >> slot & 1;
 }
@@ -131,7 +133,7 @@ static void take_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m
 			note_cut(&h->cut[i++], slot, false, 0);
 		if (i < h->ncuts && h->cut[i].version == held.ver)
 			note_cut(&h->cut[i++], slot, true, held.flags);
-		else if (sh->co->taking.keeps_strays)
+		else if (sh->co->taking.keeps_strays || h->formers >> slot & 1)
 			continue;
 		else if (!s->stray)
 			s->stray = held.ver;
@@ -162,6 +164,9 @@ static void take_outcome(struct co_shard *sh, uint8_t slot, uint8_t status)
 	set_slot(s->action == XBD_CUT_SEAL ? &c->seal : &c->add, slot, false);
 	if (status == XBD_S_OK)
 		set_slot(s->action == XBD_CUT_SEAL ? &c->whole : &c->present, slot, true);
+	/* Has the fill left damage for which a store that has left must be searched? */
+	if (s->action == XBD_CUT_SEAL && h->formers && !(c->searched >> slot & 1))
+		co_cuts_relist(sh, slot, c->version);
 }
 
 void co_cut_sync_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)

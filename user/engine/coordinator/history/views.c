@@ -10,8 +10,7 @@
 #include "engine/coordinator/state/reserve.h"
 #include "engine/coordinator/state/slots.h"
 
-#define ABSENT_PAUSE_NS (4 * NS_S) /* the last pause of fills that wait for an absent store */
-#define SPACE_WAIT_NS	(20 * NS_MS)
+#define SPACE_WAIT_NS (20 * NS_MS)
 
 static void enter_step(struct co_fill_worker *w, enum co_fill_step step)
 {
@@ -57,9 +56,10 @@ static void begin_keep(struct co_fill_worker *w, uint32_t flags)
 }
 
 /* A full store takes no writes, but it can be read. */
-static uint8_t find_readable_slots(const struct co_shard *sh)
+static uint8_t find_readable_slots(const struct co_fill *f)
 {
-	uint8_t slots = co_slots_usable(sh);
+	const struct co_shard *sh = f->sh;
+	uint8_t slots = co_slots_usable(sh) | (sh->history.formers & f->formers);
 
 	FOR_BITS (i, co_slots_promised(sh) & co_slots_of_members(sh)) {
 		const struct co_link *l = &sh->replica[i].link;
@@ -73,13 +73,9 @@ static uint8_t find_readable_slots(const struct co_shard *sh)
 /* Any replica will do whose view has this version: the checksum covers it. */
 static void choose_source(struct co_fill *f, struct co_fill_worker *w)
 {
-	uint8_t left = find_readable_slots(f->sh) & (uint8_t)~w->tried;
+	uint8_t left = find_readable_slots(f) & (uint8_t)~w->tried;
 
 	if (!left) {
-		/* A move or a reduction would delete what may be the only good copy. */
-		f->has_failed |=
-			(co_slots_of_members(f->sh) | f->sh->members.leaving) & ~w->tried &&
-			f->sh->history.pause_ns < ABSENT_PAUSE_NS;
 		begin_keep(w, XBD_F_BAD);
 		return;
 	}
@@ -130,6 +126,8 @@ static void take_data(struct co_fill *f, struct co_fill_worker *w, const struct 
 {
 	struct frag_place at;
 
+	if (XBD_STATUS(m->h.stamp) != XBD_S_OK) /* it may have a good copy all the same */
+		f->formers &= (uint8_t)~bit8(w->from);
 	if (XBD_STATUS(m->h.stamp) != XBD_S_OK || m->h.flags & XBD_F_BAD || m->h.count != 1 ||
 	    m->h.ver2 != current_entry(w, FILL_SOURCE)->ver) {
 		choose_source(f, w);
@@ -160,12 +158,11 @@ static void take_kept(struct co_fill *f, struct co_fill_worker *w)
 	begin_block(f, w);
 }
 
-bool co_views_receive(struct co_fill *f, struct co_fill_worker *w, uint8_t slot,
-		      const struct xbd_msg *m)
+bool co_views_receive(struct co_fill *f, struct co_fill_worker *w, const struct xbd_msg *m)
 {
 	static const uint8_t reply[] = {
 		[FILL_LIST] = XBD_T_LIST_R, [FILL_READ] = XBD_T_DATA, [FILL_KEEP] = XBD_T_REPAIRED};
-	unsigned side = slot == f->slot[FILL_TARGET] ? FILL_TARGET : FILL_SOURCE;
+	unsigned side = m->h.ver == w->query[FILL_TARGET].number ? FILL_TARGET : FILL_SOURCE;
 
 	if (m->h.type != reply[w->step] || m->h.ver != w->query[side].number)
 		return false;
@@ -251,7 +248,7 @@ static uint64_t send_keep(struct co_fill *f, struct co_fill_worker *w)
 
 uint64_t co_views_tick(struct co_fill *f, struct co_fill_worker *w)
 {
-	if (w->step == FILL_READ && !(co_slots_usable(f->sh) >> w->from & 1))
+	if (w->step == FILL_READ && !(find_readable_slots(f) >> w->from & 1))
 		choose_source(f, w);
 	if (w->step == FILL_LIST)
 		return send_lists(f, w);

@@ -9,7 +9,6 @@ void co_views_begin(struct co_fill *f, struct co_fill_worker *w, uint32_t region
 /* Sends what is due, and returns when to call again. */
 uint64_t co_views_tick(struct co_fill *f, struct co_fill_worker *w);
 /* False = the message is not for this worker. */
-bool co_views_receive(struct co_fill *f, struct co_fill_worker *w, uint8_t slot,
-		      const struct xbd_msg *m);
+bool co_views_receive(struct co_fill *f, struct co_fill_worker *w, const struct xbd_msg *m);
 
 #endif

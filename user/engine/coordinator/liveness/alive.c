@@ -5,6 +5,7 @@
 #include "engine/coordinator/liveness/silence.h"
 #include "engine/coordinator/read/read.h"
 #include "engine/coordinator/state/awake.h"
+#include "engine/coordinator/state/cuts.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/link.h"
 #include "engine/coordinator/state/slots.h"
@@ -26,6 +27,7 @@ void co_alive_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hd
 	co_wake(sh);
 	if (sh->phase == CO_SERVING && co_has_promised(r)) {
 		co_report(sh, CO_EVENT_REPLICA_UP, slot, 0);
+		co_cuts_note_return(sh);
 		co_write_use_replica(sh, slot);
 	}
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "engine/coordinator/recovery/salvage.h"
 #include "engine/coordinator/liveness/rest.h"
 #include "engine/coordinator/recovery/await.h"
 #include "engine/coordinator/recovery/members.h"
@@ -29,9 +30,7 @@ static uint8_t choose_for_former(const struct co_shard *sh, uint8_t slot)
 		return 0;
 	if (!(sh->recovery.accepted >> slot & 1))
 		return XBD_T_ACCEPT;
-	/* it may have the only good copy of a block: co_scan_former() */
-	return left && co_scan_is_done(sh, slot) && !sh->replica[slot].dirty.count ? XBD_T_RETIRE
-										   : 0;
+	return co_salvage_is_done(sh, slot) ? XBD_T_RETIRE : 0;
 }
 
 /* Does it hold everything, so that it may count? */

@@ -131,6 +131,33 @@ int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot
 	return 0;
 }
 
+int co_salvage(struct co *co, uint64_t now_ns, uint32_t index, uint8_t node)
+{
+	struct co_shard *sh = index < co->cfg.nshards ? &co->shards[index] : NULL;
+
+	XBD_ASSERT(now_ns >= co->now);
+	co->now = now_ns;
+	if (co->fenced)
+		return -XBD_EFENCED;
+	if (!sh || node >= CO_NODES_MAX)
+		return -EINVAL;
+	FOR_SLOTS (sh, i)
+		if (sh->replica[i].node == node)
+			return co_member_has_left(sh, i) ? 0 : -EBUSY;
+	/* Moves take the lowest free slot. */
+	for (uint8_t i = XBD_REPLICAS_MAX; i--;) {
+		if (!co_member_has_left(sh, i) || !uuid_zero(&sh->recovery.from.member[i]) ||
+		    (sh->members.wanted | sh->members.leaving) >> i & 1 || !take_slot(sh, i))
+			continue;
+		co_set_node(sh, i, node);
+		co_epoch_forget_replica(sh, i);
+		co_wake(sh);
+		co_disturb(co);
+		return 0;
+	}
+	return -EBUSY;
+}
+
 /* Until a record names the next witness, the shard needs all its members. */
 static bool can_switch_witness(const struct co_shard *sh, const struct xbd_uuid *store)
 {

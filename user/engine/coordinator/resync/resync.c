@@ -165,7 +165,7 @@ static bool begin_job(struct co_shard *sh, uint32_t region, uint8_t damaged)
 	j->fix = fix & able;
 	j->former = fix & (uint8_t)~able;
 	j->ask = able | (co_is_resolving(sh) ? co_slots_voting(sh) : j->former);
-	if (sh->lost.regions && !co_is_resolving(sh)) /* a good copy may have come back */
+	if ((sh->lost.regions || j->former) && !co_is_resolving(sh)) /* a good copy may be back */
 		j->damaged = able & co_slots_synced(sh);
 	co_pace_begin(sh, j);
 	co_region_begin(sh, j);

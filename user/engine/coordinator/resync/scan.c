@@ -47,7 +47,7 @@ void co_scan_learner(struct co_shard *sh, uint8_t slot, uint64_t since)
 
 void co_scan_former(struct co_shard *sh, uint8_t slot)
 {
-	if (sh->lost.regions && XBD_RULE(C17_SALVAGE))
+	if (XBD_RULE(C17_SALVAGE))
 		sh->replica[slot].scan[1] = (struct co_scan){.needed = true,
 							     .ask = XBD_SLOT_NONE,
 							     .mark = bit8(slot),

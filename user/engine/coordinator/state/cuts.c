@@ -98,6 +98,13 @@ void co_cuts_note_repair(struct co_shard *sh, uint8_t slot)
 	sh->history.sync[slot].damage_at = sh->co->now;
 }
 
+void co_cuts_note_return(struct co_shard *sh)
+{
+	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
+		if (sh->history.sync[i].damage_at)
+			co_cuts_note_repair(sh, i);
+}
+
 void co_cuts_order(struct co_shard *sh, uint8_t *due, uint8_t slots)
 {
 	slots &= (uint8_t)~*due;
@@ -123,6 +130,11 @@ static bool is_lost(const struct co_shard *sh, const struct co_cut *c, uint8_t l
 {
 	return !co_cuts_is_pending(sh, c->version) && !c->whole &&
 	       !(rec_slots(&sh->record) & ~listed);
+}
+
+bool co_cuts_is_lost(const struct co_shard *sh, const struct co_cut *c)
+{
+	return !c->whole && is_lost(sh, c, find_listed_slots(sh));
 }
 
 void co_cuts_reseal(struct co_shard *sh)
@@ -203,12 +215,14 @@ void co_cuts_forget_replica(struct co_shard *sh, uint8_t slot)
 		return;
 	h->sync[slot] = (struct co_cut_sync){.must_list = true};
 	h->clean &= others;
+	h->formers &= others;
 	FOR_CUTS (sh, c) {
 		c->present &= others;
 		c->whole &= others;
 		c->damaged &= others;
 		c->add &= others;
 		c->seal &= others;
+		c->searched &= others;
 	}
 }
 

@@ -35,6 +35,8 @@ void co_cuts_relist(struct co_shard *sh, uint8_t slot, uint64_t version);
 void co_cuts_note_damage(struct co_shard *sh, uint8_t slot);
 /* Its next report counts at once: the pauses are for damage that cannot be repaired. */
 void co_cuts_note_repair(struct co_shard *sh, uint8_t slot);
+/* A replica is back, and may have the good copies: all reports of damage count at once. */
+void co_cuts_note_return(struct co_shard *sh);
 /* These slots are due a CUT that adds the cut, or seals it. */
 void co_cuts_order(struct co_shard *sh, uint8_t *due, uint8_t slots);
 
@@ -42,6 +44,8 @@ void co_cuts_order(struct co_shard *sh, uint8_t *due, uint8_t slots);
 uint8_t co_cuts_complete_slots(const struct co_shard *sh);
 /* The same, including those that need nothing but their seal for a new cut. */
 uint8_t co_cuts_healthy_slots(const struct co_shard *sh);
+/* No store is whole for it, and none is away. */
+bool co_cuts_is_lost(const struct co_shard *sh, const struct co_cut *c);
 uint32_t co_cuts_count_lost(const struct co_shard *sh);
 /* While the shard opens: the slots whose stores were complete when it served last. */
 uint8_t co_cuts_filled_slots(const struct co_shard *sh);

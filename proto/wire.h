@@ -332,6 +332,7 @@ struct xbd_list_entry {
 #define XBD_REGIONS_DATA    1u
 #define XBD_REGIONS_WRITTEN 2u /* instead: regions that are only damaged may be omitted */
 #define XBD_LIST_SYNCED	    1u /* LIST with this in `commit` is refused so, too */
+#define XBD_LIST_VERIFY	    4u /* LIST: the store reads the blocks first, to find their damage */
 #define XBD_REGION_FULL	    0x80000000u
 
 /* The scrub's comparison of replicas. */

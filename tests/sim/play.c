@@ -318,6 +318,7 @@ static void still_hold(struct play *p)
 	  "after the first was deleted")                                                           \
 	X("NODES join the cluster", play_new_node, NULL, "the next one, with a blank disk")        \
 	X("CO move NODES to NODES", move, NULL, "a replica, to another node")                      \
+	X("CO drop the replica of NODES", NULL, play_drops_replica, "until it has left")           \
 	X("metadata get the witness", play_add_witness, NULL, "with n=3, witness=1, move_ms=1")    \
 	X("metadata get a third replica", play_add_third, NULL, "likewise")                        \
 	X("change is requested", play_request_change, NULL, "from the owner, once")                \

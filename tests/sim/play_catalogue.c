@@ -105,3 +105,18 @@ void play_finish_change(struct play *p)
 	}
 	play_wrong(p, "it is not");
 }
+
+/* A command repeats the request until the status shows the result. */
+bool play_drops_replica(struct play *p)
+{
+	struct host *h = the_co(p);
+	uint8_t slot = (uint8_t)__builtin_ctz(p->a.hosts[1]);
+	uint64_t due_at = co_deadline(h->co);
+	struct co_shard_status st;
+
+	(void)co_drop_replica(h->co, host_now(h), 0, slot);
+	if (co_deadline(h->co) < due_at)
+		host_touch(h);
+	return co_shard_status(h->co, 0, &st) && (st.replica[slot].state == CO_REPLICA_NONE ||
+						  st.replica[slot].state == CO_REPLICA_LEFT);
+}

@@ -226,6 +226,7 @@ void play_open_shorter(struct play *p);
 void play_open_without(struct play *p);
 void play_check_uses(struct play *p);
 void play_grow(struct play *p);
+bool play_drops_replica(struct play *p);
 void play_add_witness(struct play *p);
 void play_add_third(struct play *p);
 void play_request_change(struct play *p);

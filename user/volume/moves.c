@@ -163,7 +163,8 @@ json_t *volume_handle_salvage(void *ctx, const json_t *req)
 	volume_wake(vol);
 	volume_set_places(vol);
 	co_counters(vol->co, &n);
-	return json_pack("{s:I}", "repaired", (json_int_t)(n.repairs + n.kept_repairs));
+	return json_pack("{s:I}", "work",
+			 (json_int_t)(n.repairs + n.kept_repairs + n.compared_regions));
 }
 
 /*

@@ -359,7 +359,7 @@ int co_move_cancel(struct co *co, uint64_t now_ns, uint32_t index, uint8_t to);
 /*
  * One replica more, in a free slot, or one fewer. Both may be repeated, and must be until the
  * status shows the result. -EBUSY: the shard is opening or changing its members, or, for a drop,
- * the others cannot do without it; -EINVAL; -XBD_EFENCED.
+ * the others cannot do without it or have yet to read their blocks; -EINVAL; -XBD_EFENCED.
  */
 int co_add_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot, uint8_t node);
 int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot);

@@ -220,3 +220,18 @@ bool co_has_old_node(const struct co *co)
 				return true;
 	return false;
 }
+
+bool co_is_outdated(const struct co *co)
+{
+	for (uint32_t i = 0; i < co->cfg.nshards; i++) {
+		const struct co_shard *sh = &co->shards[i];
+
+		if (co_resolve_finds_larger(sh))
+			return true;
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
+			if (sh->replica[k].node == XBD_SLOT_NONE &&
+			    !uuid_zero(&sh->recovery.from.member[k]) && XBD_RULE(R2_MEMBERS))
+				return true;
+	}
+	return false;
+}

@@ -67,6 +67,7 @@
 	  "stores synced in an epoch that may not have served are compared from before")           \
 	X(C21_LATER, "an opening starts over to adopt the later write of a lost block")            \
 	X(C22_LATE_COPY, "... and asks a late store for a good copy before it makes placeholders") \
+	X(C23_VERIFIED, "a replica is dropped only after one that stays has read all its blocks")  \
 	X(D3_INFLIGHT, "blocks with writes in flight are not repaired")                            \
 	X(D4_COMPLETE, "the commit point of a store passes only writes it acknowledged")           \
 	X(E1_WRITTEN, "a region written in this epoch is empty on no store's word")                \

@@ -5,7 +5,8 @@
 
 uint64_t stall_measure(const struct daemon_status *status)
 {
-	return (uint64_t)(status->moves.bytes + status->moves.repaired + status->book.repaired);
+	return (uint64_t)(status->moves.bytes + status->moves.repaired + status->moves.compared +
+			  status->book.repaired);
 }
 
 void stall_record(struct stepper *r, const struct balance_step *s)

@@ -4,7 +4,7 @@
 #include "control/query/ask.h"
 
 #define POLL_MS	   300
-#define TIMEOUT_MS 15000 /* without a repaired block; a running export continues afterwards */
+#define TIMEOUT_MS 15000 /* without progress; a running export continues afterwards */
 
 static bool is_retired(struct op *op, uint32_t index, const struct meta_node *n)
 {
@@ -15,11 +15,11 @@ static bool is_retired(struct op *op, uint32_t index, const struct meta_node *n)
 	       !(call.info.flags & XBD_INFO_HELD);
 }
 
-/* The request is repeated, because the owner skips a shard that is opening. */
+/* The request is repeated, because the owner skips a shard that is opening or being verified. */
 static int await_retirement(struct op *op, uint32_t index, const struct meta_node *n)
 {
 	struct deadline d = {TIMEOUT_MS, POLL_MS};
-	json_int_t repaired = 0;
+	json_int_t work = 0;
 	int err = 0;
 
 	while (!err && !is_retired(op, index, n)) {
@@ -29,14 +29,14 @@ static int await_retirement(struct op *op, uint32_t index, const struct meta_nod
 				 json_pack("{s:s, s:i, s:o}", "cmd", "salvage", "shard", (int)index,
 					   "node", owner_describe_node(n)),
 				 &reply);
-		if (json_integer_value(json_object_get(reply, "repaired")) != repaired)
+		if (json_integer_value(json_object_get(reply, "work")) != work)
 			deadline_note_progress(&d);
-		repaired = json_integer_value(json_object_get(reply, "repaired"));
+		work = json_integer_value(json_object_get(reply, "work"));
 		err = err ?: cluster_wait(op->cl, &d);
 	}
 	if (err != -ETIMEDOUT)
 		return err;
-	return cluster_fail(op->cl, -ERR_STALLED, "its owner has repaired nothing for %u s",
+	return cluster_fail(op->cl, -ERR_STALLED, "its owner has made no progress for %u s",
 			    TIMEOUT_MS / 1000);
 }
 

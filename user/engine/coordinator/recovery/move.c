@@ -11,6 +11,7 @@
 #include "engine/coordinator/state/cuts.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/slots.h"
+#include "engine/coordinator/resync/verify.h"
 #include "engine/coordinator/write/inflight.h"
 #include "engine/core/record.h"
 
@@ -103,6 +104,15 @@ int co_add_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot,
 	return 0;
 }
 
+/* Its views are read by the owner's table of cuts, so that must be complete. */
+static bool is_verified(struct co_shard *sh, uint8_t leaving)
+{
+	uint8_t others = co_slots_counting(sh) & co_slots_usable(sh) & (uint8_t)~leaving;
+
+	others &= co_cuts_healthy_slots(sh);
+	return !XBD_RULE(C23_VERIFIED) || (others && co_verify_request(sh, others));
+}
+
 int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot)
 {
 	struct co_shard *sh = index < co->cfg.nshards ? &co->shards[index] : NULL;
@@ -124,7 +134,8 @@ int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot
 		if (sh->replica[i].dirty.count)
 			synced &= (uint8_t)~bit8(i);
 	if (rec_slots(&sh->record) >> slot & 1 &&
-	    !co_member_can_be_dropped(&sh->record, bit8(slot), synced))
+	    (!is_verified(sh, bit8(slot)) ||
+	     !co_member_can_be_dropped(&sh->record, bit8(slot), synced)))
 		return -EBUSY;
 	co_member_plan_drop(sh, slot);
 	co_epoch_begin(sh);
@@ -144,6 +155,9 @@ int co_salvage(struct co *co, uint64_t now_ns, uint32_t index, uint8_t node)
 	FOR_SLOTS (sh, i)
 		if (sh->replica[i].node == node)
 			return co_member_has_left(sh, i) ? 0 : -EBUSY;
+	/* Members that need this have damage, and may have more of it than they know. */
+	if (sh->phase != CO_SERVING || !is_verified(sh, 0))
+		return -EBUSY;
 	/* Moves take the lowest free slot. */
 	for (uint8_t i = XBD_REPLICAS_MAX; i--;) {
 		if (!co_member_has_left(sh, i) || !uuid_zero(&sh->recovery.from.member[i]) ||

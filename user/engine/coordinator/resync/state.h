@@ -122,6 +122,23 @@ struct co_compare {
 	uint64_t differing[CO_NODES_MAX]; /* blocks, of all comparisons */
 };
 
+/* A member is to read all its blocks of a shard. Owner: verify.c */
+struct co_verify_request {
+	uint8_t slot; /* as a bit; 0 = none */
+	bool is_done;
+	uint64_t valid_until;
+};
+
+/* The verification in progress. The same */
+struct co_verify {
+	struct co_shard *sh; /* NULL = none */
+	struct co_query query;
+	uint64_t cut;  /* whose view of region[taken] is next; 0 = the live blocks */
+	uint32_t from; /* the regions from there on have yet to be requested */
+	uint32_t taken, count;
+	uint32_t region[XBD_REGIONS_MAX];
+};
+
 /* Resync traffic to one node, of all shards. Owner: resync/route.c */
 struct co_route {
 	struct congestion congestion;

@@ -146,6 +146,7 @@
 	X(K10_BOOK, "no cut is dropped before the owner of all shards has read the book")          \
 	X(K11_MOVE, "a move ends only when the new store is whole for all cuts")                   \
 	X(K21_SALVAGE, "a store that has left is searched for lost history before it is retired")  \
+	X(K22_CUTS_FIRST, "a store gets the cuts that it has missed before it is resynced")        \
 	X(K12_PIN, "a snapshot is pinned before a base names it")                                  \
 	X(K13_TRIM, "a trim is left out only where the base is empty too")                         \
 	X(K20_BELOW, "a volume that was rolled back inherits what its snapshot inherits")          \

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "engine/coordinator/resync/prepare.h"
 #include "engine/coordinator/history/query.h"
 #include "engine/coordinator/history/views.h"
 #include "engine/coordinator/recovery/members.h"
@@ -110,6 +111,7 @@ static void look_for_work(struct co_shard *sh)
 		if (!sh->replica[i].dirty.count && !h->sync[i].has_work)
 			targets |= h->waiting & bit8(i);
 	}
+	co_prepare_look(sh, listed);
 	while (targets && !is_running(sh->co->fill->sh)) {
 		uint8_t target = choose_at_random(sh->co, targets);
 		uint8_t source = choose_source(sh, target, listed);

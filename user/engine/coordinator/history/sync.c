@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "engine/coordinator/resync/prepare.h"
 #include "engine/coordinator/history/query.h"
 #include "engine/coordinator/liveness/silence.h"
 #include "engine/coordinator/state/cuts.h"
@@ -34,6 +35,10 @@ static bool choose_change(struct co_shard *sh, uint8_t slot, struct co_cut_sync 
 		if (c->add >> slot & 1)
 			s->action = c->whole || (take && take->ignores_space) ? XBD_CUT_ADD
 									      : XBD_CUT_NEW;
+		/* On a nearly full store, the space for the live blocks comes first. */
+		if (s->action == XBD_CUT_ADD && !co_cuts_is_pending(sh, s->cut) &&
+		    co_is_preparing(sh, slot) && !(sh->history.formers >> slot & 1))
+			s->action = XBD_CUT_NEW;
 		return true;
 	}
 	s->has_work = false;
@@ -161,6 +166,8 @@ static void take_outcome(struct co_shard *sh, uint8_t slot, uint8_t status)
 		h->full |= bit8(slot);
 	if (!c || s->action == XBD_CUT_DROP)
 		return;
+	if (s->action != XBD_CUT_SEAL)
+		co_prepare_note_outcome(sh, slot, status == XBD_S_OK);
 	set_slot(s->action == XBD_CUT_SEAL ? &c->seal : &c->add, slot, false);
 	if (status == XBD_S_OK)
 		set_slot(s->action == XBD_CUT_SEAL ? &c->whole : &c->present, slot, true);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/coordinator/recovery/members.h"
+#include "engine/coordinator/recovery/starts.h"
 #include "engine/coordinator/resync/scan.h"
 #include "engine/coordinator/state/acked.h"
 #include "engine/coordinator/state/effects.h"
@@ -229,12 +230,16 @@ void co_resolve_learner(struct co_shard *sh, uint8_t slot)
 	co_scan_learner(sh, slot, find_settled_point(sh, find_ancestor(sh, slot, &id->ancestor)));
 }
 
-/* Members that were synced last, but were away since and lack many writes. */
+/*
+ * Members that were synced last, but were away since and lack many writes, or a snapshot: a voter
+ * is repaired before it can get the cut. That is no reason if a store that seems current has
+ * restarted, because it may have lost a write that the other has.
+ */
 static uint8_t find_left_behind(const struct co_shard *sh, const struct xbd_record *rec,
 				uint32_t newest)
 {
 	uint64_t most = 0;
-	uint8_t members = 0, mask = 0;
+	uint8_t members = 0, mask = 0, before_cut = 0;
 
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
 		if (!co_is_member(sh, rec->member, &rec->witness, i))
@@ -246,7 +251,13 @@ static uint8_t find_left_behind(const struct co_shard *sh, const struct xbd_reco
 		if ((members >> i & 1) && synced_epoch(sh, i) == newest &&
 		    (most - sh->replica[i].identity.promised.comp) % CUT_JUMP > sh->co->cfg.behind)
 			mask |= bit8(i);
-	return mask;
+	FOR_BITS (i, XBD_RULE(K22_CUTS_FIRST) ? members : 0) {
+		if (most - sh->replica[i].identity.promised.comp >= CUT_JUMP)
+			before_cut |= synced_epoch(sh, (uint8_t)i) == newest ? bit8(i) : 0;
+		else if (co_starts_has_restarted(sh, (uint8_t)i))
+			return mask;
+	}
+	return mask | before_cut;
 }
 
 /* It has promised, so only its reads hang. */

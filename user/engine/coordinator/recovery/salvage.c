@@ -57,6 +57,15 @@ static bool are_lists_current(const struct co_shard *sh, uint8_t slots)
 	return true;
 }
 
+/* While the record of a snapshot is lost, no fill repairs its cut. */
+static bool has_damaged_strays(const struct co_shard *sh, uint8_t members)
+{
+	FOR_BITS (i, sh->co->taking.keeps_strays ? members : 0)
+		if (sh->history.sync[i].damage_at)
+			return true;
+	return false;
+}
+
 static bool may_need(const struct co_shard *sh, const struct co_cut *c, uint8_t members)
 {
 	if (co_cuts_is_pending(sh, c->version) || co_cuts_is_lost(sh, c))
@@ -72,8 +81,7 @@ bool co_salvage_is_done(const struct co_shard *sh, uint8_t slot)
 		return false;
 	if (!co_has_history(sh) || !XBD_RULE(K21_SALVAGE))
 		return true;
-	/* While the record of a snapshot is lost, nothing looks after its cut. */
-	if (!(sh->history.formers >> slot & 1) || sh->co->taking.keeps_strays ||
+	if (!(sh->history.formers >> slot & 1) || has_damaged_strays(sh, members) ||
 	    !are_lists_current(sh, members | bit8(slot)))
 		return false;
 	FOR_CUTS (sh, c)

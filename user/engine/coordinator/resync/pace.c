@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/coordinator/resync/pace.h"
 
+#include "engine/coordinator/resync/prepare.h"
 #include "engine/coordinator/state/slots.h"
 
 #define SLACK_NS (5 * NS_MS) /* so much time that was not used may be made up for */
@@ -25,6 +26,14 @@ uint8_t co_pace_held(const struct co_shard *sh)
 	const struct co_pace *p = &sh->co->pace;
 
 	return p->bytes_per_s && sh->co->now < p->next_at ? find_new_slots(sh) : 0;
+}
+
+uint8_t co_pace_first_in_line(const struct co_shard *sh)
+{
+	uint8_t able = co_slots_comparable(sh) & (uint8_t)~(co_pace_held(sh) | co_prepare_held(sh));
+	uint8_t voters = co_slots_voting(sh) & able;
+
+	return co_is_resolving(sh) && (voters & ~co_slots_synced(sh)) ? voters : able;
 }
 
 static uint64_t time_for(const struct co_pace *p, unsigned blocks)

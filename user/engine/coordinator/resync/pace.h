@@ -10,6 +10,11 @@
 
 /* Slots of new stores that have to wait for their next region. */
 uint8_t co_pace_held(const struct co_shard *sh);
+/*
+ * Which replicas are repaired first. Clients wait while a volume opens: then the voters, and
+ * learners only when no voter is left that is not synced, for they may be needed.
+ */
+uint8_t co_pace_first_in_line(const struct co_shard *sh);
 /* A job begins. If it fills a new store, the time for a whole region is reserved ... */
 void co_pace_begin(struct co_shard *sh, struct co_job *j);
 /* ... and what was not needed is given back. */

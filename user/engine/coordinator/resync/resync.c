@@ -114,18 +114,6 @@ static bool is_worked_on(const struct co_shard *sh, uint32_t region)
 	return false;
 }
 
-/*
- * Which replicas are repaired first. Clients wait while a volume opens: then the voters, and
- * learners only when no voter is left that is not synced, for they may be needed.
- */
-static uint8_t first_in_line(const struct co_shard *sh)
-{
-	uint8_t able = co_slots_comparable(sh) & (uint8_t)~co_pace_held(sh),
-		voters = co_slots_voting(sh) & able;
-
-	return co_is_resolving(sh) && (voters & ~co_slots_synced(sh)) ? voters : able;
-}
-
 static struct co_job *add_job(struct co_shard *sh, uint32_t region, bool urgent)
 {
 	struct co_resync *rs = &sh->resync;
@@ -153,7 +141,7 @@ bool co_resync_begin_check(struct co_shard *sh, uint32_t region, uint8_t slots)
 
 static bool begin_job(struct co_shard *sh, uint32_t region, uint8_t damaged)
 {
-	uint8_t able = co_slots_usable(sh), first = first_in_line(sh), fix = damaged & able;
+	uint8_t able = co_slots_usable(sh), first = co_pace_first_in_line(sh), fix = damaged & able;
 	struct co_job *j;
 
 	FOR_SLOTS (sh, i)
@@ -176,7 +164,7 @@ static bool can_work_on(const struct co_shard *sh, uint8_t slot)
 {
 	uint8_t voters;
 
-	if (!sh->replica[slot].dirty.count || !(first_in_line(sh) >> slot & 1))
+	if (!sh->replica[slot].dirty.count || !(co_pace_first_in_line(sh) >> slot & 1))
 		return false;
 	if (!co_is_resolving(sh))
 		return true;

@@ -213,7 +213,7 @@ void co_cuts_forget_replica(struct co_shard *sh, uint8_t slot)
 
 	if (slot == XBD_SLOT_WITNESS || !h->cut)
 		return;
-	h->sync[slot] = (struct co_cut_sync){.must_list = true};
+	h->sync[slot] = (struct co_cut_sync){.must_list = true, .held_until = UINT64_MAX};
 	h->clean &= others;
 	h->formers &= others;
 	FOR_CUTS (sh, c) {

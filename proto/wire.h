@@ -149,7 +149,8 @@ enum xbd_type : __u8 {
 
 /* `ver2` of PROMISED. An owner uses no store that lacks one of the features. */
 #define XBD_PROMISED_FEATURES  0x100fu
-#define XBD_PROMISED_AGE_SHIFT 32 /* 1 + the ms since the last WRITE; 0 = not known */
+#define XBD_PROMISED_CRASHED   0x80000000u /* as XBD_INFO_CRASHED; also in `block` of BOOK_R */
+#define XBD_PROMISED_AGE_SHIFT 32	   /* 1 + the ms since the last WRITE; 0 = not known */
 
 /* The sender's release, in `commit` of PROMISE and `ver2` of PROMISED. 0 = 0.1.6 or earlier. */
 #define XBD_LEVEL	   1u /* 0.1.7 */
@@ -383,6 +384,10 @@ struct xbd_info {
 #define XBD_INFO_RESERVE 16777216u  /* for shard 0: `commit` is the free blocks kept for clients */
 #define XBD_INFO_BOOK	 33554432u  /* the shard has XBD_MARK_BOOK */
 #define XBD_INFO_COMPARE 268435456u /* the scrub requests a comparison of the shard's replicas */
+/* Of the shard: the disk may have lost its last writes. */
+#define XBD_INFO_CRASHED 0x80000000u
+/* `block` of INFO, with the start counter in `commit`: clears XBD_INFO_CRASHED of the shard. */
+#define XBD_INFO_STOP_WAITING 16u
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
 #define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */
 #define XBD_INFO_UNBIND 2u /* a store of this cluster shall belong to none */

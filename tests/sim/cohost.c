@@ -52,13 +52,14 @@ static void on_send(void *ctx, uint64_t node_mask, const struct xbd_send *m)
 static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot, uint64_t arg)
 {
 	static const char *const names[] = {
-		"OPENING",    "SERVING",	 "SUSPENDED",	   "RESUMED",
-		"FENCED",     "REPLICA_UP",	 "REPLICA_DOWN",   "SYNCED",
-		"RESYNCED",   "BAD_BLOCK",	 "FAILED",	   "FULL",
-		"BLANK",      "RESTARTED",	 "OLD_COPY",	   "GIVEN_UP",
-		"MOVED",      "OWNED",		 "WRITES_MISSING", "SUPERSEDED",
-		"HUNG",	      "RECORD_LOST",	 "DAMAGED",	   "DIFFERS",
-		"WRITE_TORN", "WRITE_DISCARDED", "WRITE_LOST",	   "WRITE_UNDONE"};
+		"OPENING",     "SERVING",    "SUSPENDED",	"RESUMED",
+		"FENCED",      "REPLICA_UP", "REPLICA_DOWN",	"SYNCED",
+		"RESYNCED",    "BAD_BLOCK",  "FAILED",		"FULL",
+		"BLANK",       "RESTARTED",  "OLD_COPY",	"GIVEN_UP",
+		"MOVED",       "OWNED",	     "WRITES_MISSING",	"SUPERSEDED",
+		"AWAITS",      "HUNG",	     "RECORD_LOST",	"DAMAGED",
+		"DIFFERS",     "WRITE_TORN", "WRITE_DISCARDED", "WRITE_LOST",
+		"WRITE_UNDONE"};
 	struct host *h = ctx;
 	struct sim *s = h->sim;
 	int i = sim_shard_index(s, shard);

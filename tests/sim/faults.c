@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "mishap.h"
+#include "power.h"
 #include "rstore.h"
 #include "snapshots.h"
 
@@ -25,7 +26,8 @@
 	X(jump, jump_ms)                                                                           \
 	X(hang, hang_ms)                                                                           \
 	X(destroy, destroy_ms)                                                                     \
-	X(brim, brim_ms)
+	X(brim, brim_ms)                                                                           \
+	X(power, power_ms)
 
 enum fault_kind {
 #define X(name, every) F_##name,
@@ -337,6 +339,8 @@ static void heal(struct sim *s, const struct event *ev)
 
 	if (ev->arg == F_part) {
 		mishap_heal(s);
+	} else if (ev->arg == F_power) {
+		power_cut(h, ev->ptr);
 	} else if (ev->arg == F_fail && h->alive && h->gen == ev->gen) {
 		faults_crash(h);
 	}
@@ -411,6 +415,9 @@ static void strike(struct sim *s, enum fault_kind kind)
 		break;
 	case F_jump:
 		mishap_jump(s);
+		break;
+	case F_power:
+		power_begin(s, F_power);
 		break;
 	case F_END:
 		break;

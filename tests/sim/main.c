@@ -12,6 +12,7 @@
 
 #include "ablate.h"
 #include "direct.h"
+#include "power.h"
 #include "lanes.h"
 #include "play.h"
 #include "sim.h"
@@ -59,7 +60,10 @@ static bool run_seed(const struct cli *c, struct sim *s, uint64_t seed, struct o
 	static struct lanes_config cfg;
 
 	if (c->sc != SC_lane) {
-		(c->sc == SC_direct ? directs_draw : options_draw)(o, seed, c->sc);
+		if (c->sc == SC_power)
+			power_draw(o, seed);
+		else
+			(c->sc == SC_direct ? directs_draw : options_draw)(o, seed, c->sc);
 		set_options(c, o);
 		return sim_run(s, seed, c->sc, o);
 	}

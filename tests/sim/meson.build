@@ -17,7 +17,7 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     'ondisk.c', 'options.c', 'options_text.c',
     'pairs.c', 'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c',
     'play_main.c', 'play_multipath.c', 'play_net.c', 'play_script.c', 'play_snapshots.c', 'play_standby.c',
-    'play_watch.c', 'rdamage.c', 'readers.c',
+    'play_watch.c', 'power.c', 'rdamage.c', 'readers.c',
     'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'scrub.c',
     'shim.c', 'slower.c', 'snapshots.c', 'startup.c', 'viewers.c',
     '../../user/volume/handover.c') + block_writer_src + book_src + view_src
@@ -165,6 +165,10 @@ if not sanitized
         args: [files('fresh_seeds.sh'), sim, '2000', '--scenario', 'erratic', '--all-faults'],
         suite: ['sim', 'full'], timeout: 1200)
 endif
+test('simulator, power cuts and late boots', by_length,
+    args: [sim, '--scenario', 'power', '--seeds', sanitized ? '50' : '100|3000', '--jobs', '2'], suite: 'sim', timeout: 600)
+test('simulator, power cuts without the wait for late servers', sim, suite: 'sim', timeout: 300,
+    args: ['--scenario', 'power', '--seeds', '1000', '--must-find', 'W3_RESTART', '--must-find', 'T1_WAIT'])
 test('simulator, one member is slower', by_length,
     args: [sim, '--scenario', 'slower', '--seeds', sanitized ? '50' : '200|4000', '--jobs', '2'],
     suite: 'sim', timeout: 600)

@@ -65,7 +65,8 @@ struct mdisk {
 	struct sim *sim;
 	uint8_t host;
 	struct xbd_uuid uuid;
-	uint64_t boot;
+	uint64_t boot, crash_boot;
+	bool is_stopped; /* by a clean shutdown */
 	bool failed;
 	bool any_bad;  /* a read has found damage, once */
 	bool full;     /* takes only so many blocks more that hold no data yet: */

@@ -104,6 +104,7 @@
 	X(full_ms, "disk becomes full, or has room again")                                         \
 	X(brim_ms, "all disks become full at once, or have room again")                            \
 	X(roll_ms, "disk replaced by an old copy of itself")                                       \
+	X(power_ms, "power cut: a disk loses its last writes, and a server boots late")            \
 	X(jump_ms, "a clock jumps ahead")                                                          \
 	X(cut, "a process dies between two of its effects, of 100000")                             \
 	X(stall, "a process stalls between two of its steps or effects, of 100000")                \
@@ -154,7 +155,8 @@ struct options {
 	X(erratic, "one disk of three drops, misdirects and fails writes")                         \
 	X(slower, "any of the others, with one member that is 5 to 200 ms slower")                 \
 	X(lane, "several volumes, each as in any, share windows and ACK tables")                   \
-	X(direct, "several of the others, with many direct reads from real stores")
+	X(direct, "several of the others, with many direct reads from real stores")                \
+	X(power, "several of the others, with power cuts, late boots and lost writes")
 
 enum scenario {
 #define X(name, text) SC_##name,

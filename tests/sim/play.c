@@ -311,6 +311,8 @@ static void still_hold(struct play *p)
 	X("HOSTS stall", play_stall, NULL, "the same, just after it has read its clock")           \
 	X("HOSTS use leases of NUMBER ms", play_set_lease, NULL, "from the next start on")         \
 	X("HOSTS wake", play_wake, NULL, "... and come now")                                       \
+	X("NODES stop", play_stop, NULL, "a clean shutdown; boot them")                            \
+	X("NODES stop waiting", play_stop_waiting, NULL, "as the operator requests")               \
 	X("NODES boot", play_boot, NULL, "after a crash")                                          \
 	X("NODES lose its disk", play_lose_disk, NULL, "and get a blank one; boot them")           \
 	X("NODES forget the deleted volume", play_forget_volume, NULL, "to make room for others")  \

@@ -64,6 +64,25 @@ void play_crash(struct play *p)
 	}
 }
 
+void play_stop(struct play *p)
+{
+	play_crash(p);
+	FOR_HOSTS (p, h)
+		h->disk->is_stopped = true;
+}
+
+/* As "xbd node set --stop-waiting". */
+void play_stop_waiting(struct play *p)
+{
+	FOR_HOSTS (p, h)
+		node_packet(h, &(struct xbd_msg){.h = {.type = XBD_T_INFO,
+						       .shard = p->s->shard_id[0],
+						       .block = XBD_INFO_STOP_WAITING,
+						       .commit = h->disk->boot,
+						       .sender = XBD_SLOT_NONE},
+						 .from = 7});
+}
+
 /* Of what is not durable any part may survive: by chance, but the same each time. */
 void play_power_fails(struct play *p)
 {

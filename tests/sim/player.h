@@ -144,6 +144,8 @@ void play_stall(struct play *p);
 void play_set_lease(struct play *p);
 void play_wake(struct play *p);
 void play_crash(struct play *p);
+void play_stop(struct play *p);
+void play_stop_waiting(struct play *p);
 void play_power_fails(struct play *p);
 void play_volume_size(struct play *p);
 void play_boot(struct play *p);

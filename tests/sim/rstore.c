@@ -323,6 +323,7 @@ static void opened(void *ctx, int err)
 		sim_fail(st->sim, "node %u: boot counter %lu after %lu", st->host->id,
 			 (unsigned long)info.boot, (unsigned long)st->disk->boot);
 	st->disk->boot = info.boot;
+	st->disk->crash_boot = info.crash_boot;
 	rstore_note_losses(st, &info.uuid);
 	b->lists = 1;
 	for (unsigned k = 0; k < st->sim->opt.shards; k++) {

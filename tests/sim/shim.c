@@ -171,6 +171,7 @@ void store_info(const struct store *st, struct store_info *out)
 	*out = (struct store_info){
 		.uuid = st->disk->uuid,
 		.boot = st->disk->boot,
+		.crash_boot = st->disk->crash_boot,
 		.slots = st->real && st->sim->history ? rstore_count_slots(st) : 1u << 20,
 		.slots_free = 1u << 19,
 		.shards = (uint32_t)store_list_shards(st, NULL, 0),
@@ -201,6 +202,9 @@ void shim_boot(struct host *h, void (*ready)(struct host *h))
 		return;
 	}
 	h->disk->boot++;
+	if (!h->disk->is_stopped)
+		h->disk->crash_boot = h->disk->boot;
+	h->disk->is_stopped = false;
 	for (unsigned k = 0; k < h->sim->opt.shards; k++)
 		cuts_note_list(h->disk, k);
 	ready(h);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/plural.h"
 #include "control/query/daemons.h"
 #include "ops/node/node.h"
 #include "ops/setup/format.h"
@@ -187,10 +188,28 @@ int cmd_node_info(struct cli *c)
 	return cli_json(c, o);
 }
 
+static int stop_waiting(struct cli *c, const char *name)
+{
+	json_auto_t *volumes = json_array();
+
+	if (cli_open(c) || cli_result(c, node_stop_waiting(&c->cluster, name, volumes)))
+		return CMD_FAILED;
+	if (!json_array_size(volumes))
+		cli_print(c, "no volume with a majority waits for node %s\n", name);
+	else
+		cli_print(c, "node %s: %zu volume%s can open without it\n", name,
+			  json_array_size(volumes), PLURAL(json_array_size(volumes)));
+	return cli_pack(c, "{s:s, s:O}", "name", name, "volumes", volumes);
+}
+
 int cmd_node_set(struct cli *c)
 {
 	const char *name = c->line.arg[0], *class = cmd_opt(&c->line, "class");
 
+	if (!class == !cmd_opt(&c->line, "stop-waiting"))
+		return cli_usage(c, "give either --class or --stop-waiting");
+	if (!class)
+		return stop_waiting(c, name);
 	if (cli_open(c) || cli_result(c, node_set_class(&c->cluster, name, class)))
 		return CMD_FAILED;
 	cli_print(c, "node %s: class %s\n", name, class);

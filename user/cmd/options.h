@@ -115,8 +115,8 @@ static const struct cmd_opt opts_node_add[] = {
 };
 
 static const struct cmd_opt opts_node_set[] = {
-	OPTION("class", "NAME", OPT_NAME, "class of its disk, such as ssd, or none",
-	       .required = true),
+	OPTION("class", "NAME", OPT_NAME, "class of its disk, such as ssd, or none"),
+	FLAG("stop-waiting", "open the volumes that wait for this absent node after a power cut"),
 	{NULL},
 };
 

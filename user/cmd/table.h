@@ -107,8 +107,8 @@ struct cmd_arg {
 	X(node_list, "node list", JSON, NULL, "list the storage nodes and their state")            \
 	X(node_info, "node info", JSON, NULL, "show the status and free space of a node",          \
 	  ARG("NAME", NODE))                                                                       \
-	X(node_set, "node set", JSON, opts_node_set, "change the class of a node's disk",          \
-	  ARG("NAME", NODE))                                                                       \
+	X(node_set, "node set", JSON, opts_node_set,                                               \
+	  "change a node's class, or stop waiting for it", ARG("NAME", NODE))                      \
 	X(node_remove, "node remove", JSON, NULL, "remove an empty node from the cluster",         \
 	  ARG("NAME", NODE))                                                                       \
 	X(node_drain, "node drain", JSON, opts_node_drain,                                         \

@@ -5,6 +5,7 @@
 #include "base/json_text.h"
 #include "control/commit/commit.h"
 #include "control/meta/relay.h"
+#include "control/query/awaited.h"
 #include "control/query/daemons.h"
 #include "control/query/look_up.h"
 #include "control/query/lost.h"
@@ -274,6 +275,8 @@ static int start_child(struct owner *o, const struct meta_volume *v)
 	err = await_free(o, v, &copies);
 	if (err == -ENOTCONN && lacks_replica(&copies))
 		err = volume_check_record(o->cl, o->nodes, v->name) ?: err;
+	if (!err)
+		err = GUARD(MAINTENANCE_AWAITS_NODE, awaited_check(&copies, o->cl));
 	if (err == -ENOTCONN && o->lost)
 		err = 0;
 	for (uint32_t i = 0; !err && i < v->nshards; i++)

@@ -31,6 +31,7 @@ static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_OWNED] = "owned",
 	[CO_EVENT_WRITES_MISSING] = "writes-missing",
 	[CO_EVENT_SUPERSEDED] = "superseded",
+	[CO_EVENT_AWAITS] = "awaits-node",
 	[CO_EVENT_HUNG] = "disk-hung",
 	[CO_EVENT_RECORD_LOST] = "record-lost",
 	[CO_EVENT_DIFFERS] = "replica-differs",
@@ -373,6 +374,10 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 		break;
 	case CO_EVENT_SUPERSEDED:
 		log_finding(vol, shard, FINDING_VOLUME_SUPERSEDED, NULL, 0);
+		break;
+	case CO_EVENT_AWAITS:
+		log_finding(vol, shard, FINDING_VOLUME_AWAITS_NODE,
+			    vol->node[replica_of(vol, shard, slot).node].name, 0);
 		break;
 	case CO_EVENT_DAMAGED:
 		log_damaged(vol, shard, arg);

@@ -3,6 +3,7 @@
 
 #include "base/guard.h"
 #include "base/plural.h"
+#include "control/query/awaited.h"
 #include "control/query/lost.h"
 #include "engine/core/record.h"
 
@@ -28,6 +29,7 @@ static int take_reply(void *ctx, struct wire_call *c)
 	if (c->err || c->status != XBD_S_OK)
 		return 0;
 	q->replies++;
+	q->has_crashed |= c->block & XBD_PROMISED_CRASHED;
 	q->is_in_sync |= in_sync && in_sync[c->tag.slot] && c->commit >= in_sync[c->tag.slot];
 	if (c->commit < q->synced)
 		return 0;
@@ -51,7 +53,7 @@ static void add_calls(struct ask *a, const struct nodes *nodes, struct book_quer
 				.ver2 = rec_volume_tag(&q->v->uuid)};
 
 	q->replies = q->damaged = q->synced = 0;
-	q->is_in_sync = q->is_refused = false;
+	q->is_in_sync = q->has_crashed = q->is_refused = false;
 	META_MEMBERS (s, k) {
 		const struct meta_node *n = nodes_find_responsive(nodes, s->member[k].node);
 
@@ -148,6 +150,19 @@ static int check_damage(struct cluster *cl, const struct nodes *nodes, const str
 	return copies_ask(&c, cl, nodes, v) ?: lost_check_damage(&c, cl);
 }
 
+/* An absent store may have the only copy of the last change. */
+static bool awaits_node(struct cluster *cl, const struct nodes *nodes, struct meta_volume first,
+			const struct book_query *q, size_t n)
+{
+	AUTO(copies) c = {0};
+	bool is_doubtful = false;
+
+	for (size_t i = 0; i < n; i++)
+		is_doubtful |= q[i].has_crashed && q[i].replies < first.replicas;
+	first.nshards = 1;
+	return is_doubtful && (copies_ask(&c, cl, nodes, &first) || awaited_check(&c, cl));
+}
+
 int book_read(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 	      struct book_query *q, size_t n)
 {
@@ -166,7 +181,7 @@ int book_read(struct cluster *cl, const struct nodes *nodes, const struct meta_v
 	ask_uncertain(&a, &all, q, n);
 	worst = find_uncertain(q, n);
 	if (a.err || !worst)
-		return a.err;
+		return a.err ?: GUARD(BOOK_AWAITS_NODE, awaits_node(cl, &all, *v, q, n));
 	if (!worst->replies && worst->damaged)
 		return cluster_fail(cl, -XBD_ECORRUPT,
 				    "a record of volume %s has no good copy: see \"xbd status\"",

@@ -20,6 +20,7 @@ struct book_query {
 	uint32_t synced;
 	uint32_t replies, damaged; /* stores that have sent it, and that cannot read it */
 	bool is_refused;	   /* by a store that is not synced */
+	bool has_crashed;	   /* a store that has sent it may have lost its last writes */
 	bool is_in_sync;	   /* one reply is from a store that has every write */
 };
 

@@ -7,7 +7,7 @@
 #include "base/plural.h"
 #include "control/meta/move.h"
 #include "control/query/holdings.h"
-#include "engine/core/record.h"
+#include "engine/core/crash.h"
 
 #define ASK_TIMEOUT_MS 1000u
 
@@ -25,6 +25,7 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 		.counted = info->flags & XBD_INFO_USED,
 		.damaged = info->flags & XBD_INFO_DAMAGED,
 		.wants_comparison = info->flags & XBD_INFO_COMPARE,
+		.has_crashed = info->flags & XBD_INFO_CRASHED,
 		.used = info->flags & XBD_INFO_USED ? info->ended : 0,
 		.name = info->store,
 		.promised = info->promised,
@@ -51,6 +52,8 @@ static void take_state(struct copies *c, uint32_t shard, const struct wire_call 
 	copy->name = uuid_xor(&copy->name, &call->state.alias);
 	copy->has_alias = !uuid_zero(&call->state.alias);
 	copy->has_record = true;
+	copy->ballot = rec->bal;
+	copy->away = crash_get_away(call->state.seen);
 	if (!c->record[shard].n || rec_is_newer(rec, &c->record[shard]))
 		c->record[shard] = *rec;
 }

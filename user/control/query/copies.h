@@ -26,6 +26,9 @@ struct copy {
 	bool counted;	 /* its node says `used` and `damaged` */
 	bool damaged;
 	bool wants_comparison; /* XBD_INFO_COMPARE */
+	bool has_crashed;      /* XBD_INFO_CRASHED */
+	uint8_t away;	       /* with has_record: crash_get_away() ... */
+	uint32_t ballot;       /* ... and the record to which it belongs */
 	bool beyond_repair;    /* after damage_survey(): no replica has what it lacks */
 	uint32_t used;	       /* blocks with data */
 	struct xbd_uuid name;  /* by which membership records know the store that answered */

@@ -2,6 +2,7 @@
 control_src += files(
     'ancestry.c',
     'ask.c',
+    'awaited.c',
     'backups.c',
     'bases.c',
     'book.c',

@@ -86,6 +86,7 @@ enum co_event {
 	CO_EVENT_WRITES_MISSING,
 	/* Only disks from before a declaration of loss answer: I/O waits. */
 	CO_EVENT_SUPERSEDED,
+	CO_EVENT_AWAITS,      /* I/O waits for slot, which may have the only copy of a write */
 	CO_EVENT_HUNG,	      /* slot is bypassed while its disk completes no requests */
 	CO_EVENT_RECORD_LOST, /* no reachable replica has a good copy of block `arg` of the book */
 	CO_EVENT_DAMAGED,     /* I/O waits, as replicas have lost metadata; arg: slots for --lost */
@@ -288,6 +289,7 @@ struct co_replica_status {
 	bool lacks_history;   /* it is not known to be whole for all snapshots */
 	uint64_t rtt_us;
 	uint64_t inflight_bytes;
+	bool awaited; /* as in CO_EVENT_AWAITS */
 	bool disk_hung, disk_failed;
 	uint64_t disk_us,
 		path_us;   /* least recent latencies of its disk and the network; 0 = unknown */

@@ -63,6 +63,8 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 		.no_space = r->link.alive && r->space.free_bytes & XBD_ROOM_NOSPACE,
 		.copy_paused = r->link.alive && co_reserve_has_paused(sh, slot),
 		.store = r->identity.promised.store,
+		.awaited = sh->phase == CO_OPENING && sh->recovery.majority_at &&
+			   sh->admission.needed >> slot & 1,
 		.lag_regions = r->dirty.count,
 		.rtt_us = r->link.rtt.srtt_ns / NS_US,
 		.inflight_bytes = r->flow.inflight_bytes,

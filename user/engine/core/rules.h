@@ -90,17 +90,20 @@
 	X(V6_REPAIRED, "a comparison counts as done only once its repairs are")                    \
 	X(V7_EMPTY, "a region in which a replica differs is no longer known as empty")             \
 	X(V7_INHERITED, "... nor are its blocks known as inherited")                               \
-	X(T1_WAIT, "an opening waits for a store that may have the only copy of a torn write")     \
+	X(T1_WAIT, "an owner that has served waits if the stores that reply may lack its writes")  \
 	X(T2_REPORT, "a write that may have been acknowledged is not erased unreported")           \
 	X(T3_RESCAN, "a learner is compared from below the writes that were torn elsewhere")       \
 	X(T4_VOTER, "... and so is a voter, whose commit point may cover them on an older node")   \
 	X(W1_PROMISE, "an opening waits for the promise of each member that is alive")             \
 	X(W2_SYNC, "... and until a live store that the record should count is synced")            \
-	X(W3_RESTART, "... and for absent stores, if the others have restarted")                   \
+	X(W3_RESTART, "... and for absent stores, if the others may have lost writes in a crash")  \
 	X(W4_BACKOFF, "a store that stays too slow to be counted causes ever fewer epochs")        \
 	X(W5_PRESENT, "an owner that waits for a slow store does not look dead to standbys")       \
 	X(W6_REFUSED, "an opening does not wait for a store that has refused its promise")         \
 	X(W7_LEFT, "... nor for one that its record no longer names")                              \
+	X(W8_AWAY, "... nor for one that has had no part in the last epoch")                       \
+	X(W9_BACK, "... which the members learn before that store counts again")                   \
+	X(W10_RELEASED, "a crash after the owner's RELEASE makes no opening wait")                 \
 	X(L1_DECLARED, "a damaged last copy is opened only after a declaration")                   \
 	X(L2_ABSENT, "... and not while an undeclared store is absent, which may be intact")       \
 	X(S1_SILENT, "a standby takes over only from an owner that is silent for a lease")         \

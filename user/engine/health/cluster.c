@@ -155,7 +155,9 @@ void diagnose_volume(struct findings *l, const struct volume_view *v)
 	l->impact = v->health;
 	if (v->remaining)
 		FINDINGS_ADD(l, REPLICAS_LOST, .n = NUMBER(v->remaining), .m = NUMBER(v->replicas));
-	if (v->lacks_data && !v->damaged && !v->superseded)
+	if (*v->awaited)
+		FINDINGS_ADD(l, VOLUME_AWAITS_NODE, .node = v->awaited);
+	else if (v->lacks_data && !v->damaged && !v->superseded)
 		FINDINGS_ADD(l, VOLUME_NO_REPLICA, 0);
 	else if (v->state == VOLUME_UNREACHABLE && !v->damaged)
 		findings_add(l,

@@ -215,6 +215,15 @@ static void check_node(struct findings *l, const struct daemon_status *s,
 		f->resync_bytes = t->lag_regions * REGION_BYTES;
 }
 
+static const char *find_awaited_node(const struct daemon_status *s)
+{
+	FOR_EACH (shard, s->shards)
+		FOR_EACH (r, shard->replicas)
+			if (r->awaited)
+				return r->node;
+	return NULL;
+}
+
 static void check_phase(struct findings *l, const struct daemon_status *s,
 			enum co_shard_phase phase)
 {
@@ -232,6 +241,8 @@ static void check_phase(struct findings *l, const struct daemon_status *s,
 		FINDINGS_ADD(l, SNAPSHOT_DELETED, 0);
 	else if (*s->snapshot.why)
 		FINDINGS_ADD(l, SNAPSHOT_UNREADABLE, .reason = s->snapshot.why);
+	else if (find_awaited_node(s))
+		FINDINGS_ADD(l, VOLUME_AWAITS_NODE, .node = find_awaited_node(s));
 	else if (phase != CO_SERVING)
 		findings_add(l, phase == CO_DEAD ? FINDING_EXPORT_FENCED : code,
 			     &(struct finding_args){.reason = status_phases[phase]});

@@ -106,9 +106,10 @@ struct volume_view {
 	unsigned remaining; /* replicas after disks were declared lost; 0 = none were */
 	uint32_t epoch;	    /* the highest */
 	bool owned, superseded;
-	bool lacks_data; /* a shard has its majority, but no complete replica */
-	bool damaged;	 /* VOLUME_DAMAGED is reported */
-	char owner[46];	 /* its IP address; "" = none, or not known */
+	char awaited[XBD_NAME_MAX + 1]; /* the node of VOLUME_AWAITS_NODE; "" = none */
+	bool lacks_data;		/* a shard has its majority, but no complete replica */
+	bool damaged;			/* VOLUME_DAMAGED is reported */
+	char owner[46];			/* its IP address; "" = none, or not known */
 };
 
 struct volume_views {

@@ -24,7 +24,7 @@ typedef enum finding_code code_field;
 	X(state, state) X(silence, silence) X(number, idle_ms) X(flag, full) X(flag, no_space)     \
 	X(number, lag_regions) X(number, rtt_us) X(number, inflight_bytes) X(flag, disk_hung)      \
 	X(flag, disk_failed) X(number, disk_us) X(number, path_us) X(flag, lacks_history)        \
-	X(flag, copy_paused) X(flag, reserved)
+	X(flag, copy_paused) X(flag, reserved) X(flag, awaited)
 #define REPLICA_FIELDS(X, L) REPLICA_VALUES(X) X(number, slot) X(text, node) X(flag, witness)
 
 #define SHARD_VALUES(X)                                                                            \

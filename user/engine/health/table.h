@@ -122,6 +122,11 @@
 	  "is "                                                                                    \
 	  "down can tell whether it had completed",                                                \
 	  "bring back the nodes that are down, or see \"A lost disk\" in xbd(7)")                  \
+	X(VOLUME_AWAITS_NODE, DOWN, "export or volume",                                            \
+	  "it waits for node {node}, which may have the only copy of the last writes, because "    \
+	  "other nodes have crashed or lost power",                                                \
+	  "bring that node back; if it will not return, run \"xbd node set {node} "                \
+	  "--stop-waiting\"")                                                                      \
 	X(VOLUME_NO_QUORUM, DOWN, "export",                                                        \
 	  "requests wait: no majority of the replicas is reachable and has free space",            \
 	  "bring back the nodes that are down")                                                    \

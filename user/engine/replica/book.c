@@ -3,6 +3,7 @@
  * BOOK: any host reads a volume's book without taking the volume from its owner. One store may lag
  * or hold a write that is not complete, so the reply says how new its content is.
  */
+#include "engine/replica/crash.h"
 #include "engine/replica/internal.h"
 
 static void handle_read(struct store_op *op)
@@ -28,6 +29,8 @@ static void handle_read(struct store_op *op)
 		s.ver2 = req->u.blocks[0].ver; /* a failed disk names none */
 	}
 	if (s.status == XBD_S_OK) {
+		if (replica_has_crashed(r, replica_find_shard(r, req->shard)))
+			s.block |= XBD_PROMISED_CRASHED;
 		s.ver2 = is_list ? 0 : req->u.blocks[0].ver;
 		s.body = is_list ? (void *)req->u.list
 				 : op->buf + (size_t)req->count * XBD_BOOK_PART;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/core/record.h"
+#include "engine/replica/crash.h"
 #include "engine/replica/internal.h"
 
 #define WATCHED_NS (5 * NS_S) /* a standby polls at least every 2 s */
@@ -56,6 +57,7 @@ static void describe_shard(struct replica *r, uint32_t id, struct xbd_info *info
 	info->flags |= XBD_INFO_HELD | (is_joining(state) ? XBD_INFO_JOINING : 0);
 	info->flags |= rec_has_book(&state->rec) ? XBD_INFO_BOOK : 0;
 	info->flags |= replica_wants_comparison(r, sh) ? XBD_INFO_COMPARE : 0;
+	info->flags |= replica_has_crashed(r, sh) ? XBD_INFO_CRASHED : 0;
 	if (replica_is_in_use(r, sh) || sh->promise.phase != PROMISE_NONE)
 		info->flags |= XBD_INFO_OWNED;
 	else if (sh->closed)
@@ -123,6 +125,8 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 	info.machine = r->cfg.machine;
 	info.alive_ms = (r->now - r->start_ns) / NS_MS;
 	info_set_name(&info, r->cfg.name);
+	if (m->h.block == XBD_INFO_STOP_WAITING)
+		replica_stop_waiting(r, &m->h);
 	describe_shard(r, m->h.shard, &info, &s);
 	note_standby(r, &m->h);
 	if (host_is_notice(m->h.block))

@@ -4,6 +4,7 @@
  * space to the owner.
  */
 #include "engine/core/record.h"
+#include "engine/replica/crash.h"
 #include "engine/replica/internal.h"
 
 #define STATE_EVERY_NS (1000 * NS_MS) /* commit points are made durable that often */
@@ -125,6 +126,7 @@ void replica_handle_release(struct replica *r, const struct xbd_msg *m)
 	sh->lease_until = 0;
 	sh->rests_until = parked_until;
 	take_commit_point(r, sh, m);
+	sh->commit_point_dirty |= replica_was_open(replica_get_state(r, sh->id));
 	save_commit_point(r, sh);
 	replica_answer(r, m, m->from, XBD_T_RELEASED, XBD_S_OK);
 	replica_continue_promise(r, sh);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "engine/core/use.h"
+#include "engine/replica/crash.h"
 #include "engine/replica/internal.h"
 
 static uint64_t encode_write_age(const struct replica *r, const struct replica_shard *sh)
@@ -31,7 +32,8 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.shard = sh->id,
 		.ver = ver,
 		.ver2 = XBD_PROMISED_FEATURES | XBD_LEVEL << XBD_LEVEL_SHIFT |
-			disk_report_encode(r->disk) | encode_write_age(r, sh),
+			disk_report_encode(r->disk) | encode_write_age(r, sh) |
+			(replica_has_crashed(r, sh) ? XBD_PROMISED_CRASHED : 0),
 		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/core/use.h"
+#include "engine/replica/crash.h"
 #include "engine/replica/internal.h"
 
 /* Other members may remember the start that wrote the state last, so the state keeps it, too. */
@@ -45,6 +46,7 @@ struct replica_request *replica_begin_state(struct replica *r, struct replica_sh
 	}
 	req->u.state.store = replica_get_name(r, &req->u.state);
 	remember_start(r, &req->u.state);
+	replica_note_release(sh, &req->u.state);
 	return req;
 }
 

@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "engine/core/crash.h"
 #include "engine/core/torn.h"
 #include "engine/replica/internal.h"
 
@@ -67,8 +68,10 @@ void replica_handle_join(struct replica *r, struct replica_shard *sh, const stru
 	if (req->u.state.synced != j.anc && XBD_RULE(A6_JOIN))
 		roll_back(&req->u.state, j.anc);
 	torn_save(&req->u.state, torn_load(state));
-	if (foreign && XBD_RULE(A14_JOIN_RECORD))
+	if (foreign && XBD_RULE(A14_JOIN_RECORD)) {
 		req->u.state.rec = j.rec;
+		crash_set_notes(req->u.state.seen, 0);
+	}
 	if (renamed) { /* an old copy: from now on a store that is no member, to be filled */
 		req->u.state.alias = j.alias;
 		req->u.state.store = replica_get_name(r, &req->u.state);
@@ -161,8 +164,10 @@ void replica_handle_accept(struct replica *r, struct replica_shard *sh, const st
 
 	XBD_ASSERT(m->h.type == XBD_T_ACCEPT && m->body_len == sizeof(a));
 	memcpy(&a, m->body, sizeof(a));
-	if (a.rec.bal == state->rec.bal) /* a late ACCEPT from before the shard was marked */
+	if (a.rec.bal == state->rec.bal) { /* it may be older than a mark, or a store's return */
 		a.rec.marks |= state->rec.marks & XBD_MARKS_FOR_GOOD;
+		crash_set_notes(a.seen, crash_get_away(a.seen) & crash_get_away(state->seen));
+	}
 	if (memcmp(&state->rec, &a.rec, sizeof(a.rec)) == 0 &&
 	    memcmp(state->seen, a.seen, sizeof(a.seen)) == 0) {
 		replica_answer(r, m, m->from, XBD_T_ACCEPTED, XBD_S_OK);

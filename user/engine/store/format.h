@@ -204,7 +204,8 @@ struct fmt_super {
 	uint32_t placed;	 /* 140 1 = the journal is provisioned (thin.h) */
 	uint64_t ckpt_lsn;	 /* 144 the pages contain every record up to here */
 	uint64_t recovered;    /* 152 `boot`, once no recovery runs in it (history_format.h, 22) */
-	uint8_t pad2[96];      /* 160 zero */
+	uint64_t crash_boot;   /* 160 the last `boot` that followed an unclean shutdown; 0 = none */
+	uint8_t pad2[88];      /* 168 zero */
 	uint64_t slots_long;   /* 256 format 3: how many slots there are; `slots` is 0 */
 	uint64_t slots_before; /* 264 format 3: the first slot has the number after this one; 0,
 				*     but in tests, whose small disks have long numbers so */

@@ -67,6 +67,7 @@ void store_info(const struct store *st, struct store_info *out)
 		.uuid = st->super->uuid,
 		.cluster = st->rebinding ? st->next_cluster : st->super->cluster,
 		.boot = st->super->boot,
+		.crash_boot = st->super->crash_boot,
 		.slots = fmt_slots(st->super) - st->super->spare,
 		.slots_free = nfree > st->super->spare ? nfree - st->super->spare : 0,
 		.shards = (uint32_t)store_list_shards(st, NULL, 0),

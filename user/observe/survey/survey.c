@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
+#include "control/query/awaited.h"
 #include "control/commit/events.h"
 #include "control/query/cuts.h"
 #include "control/query/daemons.h"
@@ -109,6 +110,10 @@ static void view_copies(const struct survey *s, const struct copies *c, struct v
 			if (!view->remaining && copies_is_lost(c, i, k))
 				view->remaining = c->record[i].n;
 	}
+	if (awaited_find_node(c)) {
+		snprintf(view->awaited, sizeof(view->awaited), "%s", awaited_find_node(c));
+		view->health = HEALTH_DOWN;
+	}
 	view->state = view->health == HEALTH_DOWN ? VOLUME_UNREACHABLE
 		      : view->owned		  ? VOLUME_ELSEWHERE
 						  : VOLUME_CLOSED;
@@ -119,6 +124,7 @@ static void view_copies(const struct survey *s, const struct copies *c, struct v
 			view->state = VOLUME_UNKNOWN;
 			view->health = HEALTH_UNKNOWN;
 			view->lacks_data = false;
+			view->awaited[0] = 0;
 		}
 }
 

@@ -3,6 +3,8 @@
 
 #include "base/minmax.h"
 #include "base/plural.h"
+#include "base/guard.h"
+#include "control/query/awaited.h"
 #include "control/meta/move.h"
 #include "control/query/damage.h"
 #include "control/query/domains.h"
@@ -157,6 +159,7 @@ bool balance_is_frozen(struct cluster *cl, const struct cluster_view *w, const s
 			return true;
 	return (err == -EBUSY ? XBD_RULE(O4_PROGRESS) && !has_majority(c) : err) ||
 	       (goals & PLACE_UNASKED && has_vanished_shard(c)) ||
+	       (goals & PLACE_UNASKED && GUARD(HEALING_AWAITS_NODE, awaited_find_node(c))) ||
 	       meta_intents_find(&w->intents, INTENT_DELETE, &c->v->uuid) ||
 	       meta_intents_find(&w->intents, INTENT_SCRATCH, &c->v->uuid) ||
 	       meta_intents_find(&w->intents, INTENT_RENAME, &c->v->uuid);

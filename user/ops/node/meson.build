@@ -9,4 +9,5 @@ ops_src += files(
     'rebuild_records.c',
     'remove.c',
     'shutdown.c',
+    'stop_waiting.c',
 )

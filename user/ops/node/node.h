@@ -87,5 +87,10 @@ void rebuild_make_name(const struct xbd_uuid *volume, char name[XBD_NAME_MAX + 1
 
 /* class.c. class: or CLASS_NONE. The manager and xbd rebalance move the replicas. */
 int node_set_class(struct cluster *cl, const char *name, const char *class);
+/*
+ * stop_waiting.c: the volumes that wait for this absent node after a crash of others open without
+ * it. Appends their names to the array.
+ */
+int node_stop_waiting(struct cluster *cl, const char *name, json_t *volumes);
 
 #endif

@@ -19,6 +19,7 @@
 
 #define SEQ_SPARE	 (1ull << 32)  /* more requests than can be issued between two leases */
 #define RECORD_CHANGE_NS (300 * NS_MS) /* it should say something else for that long */
+#define AWAY_NS		 (120 * NS_S)  /* longer than most reboots */
 
 void co_lease_set_grant(struct co *co, struct co_replica *r, uint64_t grant_ms)
 {
@@ -176,6 +177,27 @@ static uint8_t find_outdated_slots(const struct co_shard *sh)
 	       (witness && want == rec_slots(rec) ? bit8(XBD_SLOT_WITNESS) : 0);
 }
 
+/*
+ * Only a new epoch can record that a member acknowledges no writes. Without that record, an opening
+ * after a crash of another store would wait for a node that has long been dead.
+ */
+static bool has_lost_member(const struct co_shard *sh)
+{
+	const struct xbd_record *rec = &sh->record;
+	uint8_t gone = 0, current = 0;
+
+	FOR_BITS (i, rec->d_mask & co_slots_promised(sh)) {
+		const struct co_replica *r = &sh->replica[i];
+
+		if (r->link.asked_at && sh->co->now - r->link.asked_at >= AWAY_NS)
+			gone |= bit8(i);
+		else if (co_is_synced(r) && !r->dirty.count)
+			current |= bit8(i);
+	}
+	return gone && !rec_has_witness(rec) &&
+	       count_bits(current & co_slots_usable(sh)) >= rec->w && XBD_RULE(W8_AWAY);
+}
+
 static void check_record(struct co_shard *sh)
 {
 	struct co_leases *l = &sh->leases;
@@ -183,6 +205,8 @@ static void check_record(struct co_shard *sh)
 
 	if (sh->admission.wanted)
 		co_admission_add(sh, sh->admission.wanted);
+	if (has_lost_member(sh))
+		co_want_new_epoch(sh);
 	if (!rec_in_sync(&sh->record) && !co_has_new_witness(sh, &sh->record))
 		return;
 	slots = find_outdated_slots(sh);

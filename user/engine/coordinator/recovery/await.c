@@ -2,12 +2,11 @@
 #include "engine/coordinator/recovery/await.h"
 
 #include "engine/coordinator/liveness/silence.h"
-#include "engine/coordinator/recovery/starts.h"
+#include "engine/coordinator/recovery/resolve.h"
 #include "engine/coordinator/state/awake.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/link.h"
 #include "engine/coordinator/state/slots.h"
-#include "engine/coordinator/state/torn.h"
 
 #define PROBED_NS      (300 * NS_MS) /* the longest supported round trip, and a lost probe */
 #define CATCH_UP_NS    (5 * NS_S)
@@ -78,38 +77,12 @@ static uint8_t find_awaited(const struct co_shard *sh)
 	return slots & (uint8_t)~sh->admission.too_slow;
 }
 
-/*
- * A disk may lose its last writes in a crash without a trace. If the restarted and the absent
- * stores are enough to have acknowledged a write, an absent one may have its only copy. An owner
- * that has served checks for its own last writes instead.
- */
-static bool follows_restart(const struct co_shard *sh)
-{
-	uint8_t here = co_slots_promised(sh), restarted = 0;
-
-	if (sh->recovery.served || !XBD_RULE(W3_RESTART))
-		return false;
-	FOR_BITS (i, here)
-		restarted |= co_starts_has_restarted(sh, (uint8_t)i) ? bit8(i) : 0;
-	FOR_BITS (i, restarted) {
-		const struct xbd_record *rec = &sh->replica[i].identity.promised.rec;
-		uint8_t absent = rec->d_mask & (uint8_t)~here;
-
-		FOR_SLOTS (sh, k)
-			if (sh->replica[k].identity.has_replied)
-				absent &= (uint8_t)~bit8(k);
-		if (absent && count_bits(absent | (rec->d_mask & restarted)) >= rec->w)
-			return true;
-	}
-	return false;
-}
-
 /* A store that was declared lost gets every chance to reply, because its data would be erased. */
 static uint64_t find_promise_timeout(const struct co_shard *sh)
 {
-	if (sh->members.lost || co_torn_needs_promise(sh))
+	if (sh->members.lost)
 		return AWAIT_NS;
-	if (follows_restart(sh) || sh->admission.awaited)
+	if (sh->admission.awaited)
 		return max_u64(sh->co->cfg.gather_ms * NS_MS, sh->recovery.gather_ns);
 	return sh->recovery.gather_ns;
 }
@@ -117,6 +90,8 @@ static uint64_t find_promise_timeout(const struct co_shard *sh)
 bool co_awaits_promises(const struct co_shard *sh)
 {
 	XBD_ASSERT(sh->phase == CO_OPENING && sh->recovery.majority_at);
+	if (sh->admission.needed)
+		return true;
 	FOR_SLOTS (sh, i)
 		if (!co_has_promised(&sh->replica[i]))
 			return sh->co->now < sh->recovery.majority_at + find_promise_timeout(sh);
@@ -138,11 +113,27 @@ bool co_awaits_syncs(const struct co_shard *sh)
 	       sh->co->now < find_sync_deadline(sh) && sh->admission.awaited;
 }
 
+/* A node that is only a little late is worth no message. */
+static void follow_needed(struct co_shard *sh)
+{
+	struct co_admission *a = &sh->admission;
+	const uint64_t majority_at = sh->phase == CO_OPENING ? sh->recovery.majority_at : 0;
+
+	a->needed = majority_at ? co_resolve_find_needed(sh) : 0;
+	if (!a->needed || sh->co->now - majority_at < GATHER_MAX_NS)
+		return;
+	FOR_SLOTS (sh, i)
+		if ((a->needed & ~a->reported) >> i & 1)
+			co_report(sh, CO_EVENT_AWAITS, i, 0);
+	a->reported = a->needed;
+}
+
 void co_await_tick(struct co_shard *sh)
 {
 	struct co_admission *a = &sh->admission;
 	const uint64_t now = sh->co->now;
 
+	follow_needed(sh);
 	a->awaited = find_awaited(sh);
 	a->look_at = now + GATHER_NS;
 	FOR_BITS (i, a->awaited) {
@@ -159,7 +150,8 @@ uint64_t co_await_deadline(const struct co_shard *sh)
 	const struct co_recovery *rc = &sh->recovery;
 	uint64_t at = UINT64_MAX;
 
-	if (sh->phase == CO_OPENING && rc->majority_at && co_awaits_promises(sh))
+	if (sh->phase == CO_OPENING && rc->majority_at && !sh->admission.needed &&
+	    co_awaits_promises(sh))
 		at = rc->majority_at + find_promise_timeout(sh);
 	if (co_awaits_syncs(sh))
 		at = find_sync_deadline(sh);
@@ -196,7 +188,7 @@ void co_await_note_served(struct co_shard *sh)
 
 	FOR_BITS (i, a->wanted | a->too_slow)
 		has_failed |= !is_counted(sh, i);
-	a->wanted = a->too_slow = a->awaited = a->restarted = 0;
+	a->wanted = a->too_slow = a->awaited = a->restarted = a->reported = 0;
 	if (!has_failed)
 		return;
 	if (sh->co->now >= a->retry_at + 2 * ADMIT_MAX_NS)

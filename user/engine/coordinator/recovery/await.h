@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The stores for which an opening waits although it has a quorum. A slow member is a member: left
- * out, it would not vote for the writes that it holds, and the record would not count it.
+ * out, it would not vote for the writes that it holds, and the record would not count it. After a
+ * crash of others, an absent one may have the only copy of a write: no timeout ends that wait.
  */
 #ifndef XBD_CO_AWAIT_H
 #define XBD_CO_AWAIT_H

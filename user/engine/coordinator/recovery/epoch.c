@@ -10,6 +10,7 @@
 #include "engine/coordinator/recovery/turn.h"
 #include "engine/coordinator/resync/resync.h"
 #include "engine/coordinator/resync/scan.h"
+#include "engine/coordinator/state/acked.h"
 #include "engine/coordinator/state/awake.h"
 #include "engine/coordinator/state/content.h"
 #include "engine/coordinator/state/cuts.h"
@@ -63,6 +64,7 @@ void co_epoch_begin(struct co_shard *sh)
 	struct co_recovery *rc = &sh->recovery;
 
 	XBD_ASSERT(sh->seen_epoch >= sh->epoch && sh->seen_epoch <= XBD_EPOCH_MAX);
+	co_acked_end_epoch(sh);
 	co_cuts_end_epoch(sh);
 	co_inflight_end_epoch(sh);
 	co_read_end_epoch(sh);

@@ -87,15 +87,38 @@ static void note_last_write(struct co *co, uint64_t age)
 			max_u64(co->standby.foreign_write_at, co->now - age * NS_MS);
 }
 
+/* A node of 0.1.6 does not report how its store was stopped. */
+static bool has_crashed(const struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+{
+	return XBD_LEVEL_OF(m->h.ver2) ? m->h.ver2 & XBD_PROMISED_CRASHED
+				       : co_starts_has_restarted(sh, slot);
+}
+
+/* An opening that waits repeats its PROMISE, and so learns of XBD_INFO_STOP_WAITING. */
+static void note_end_of_wait(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+{
+	struct co_identity *id = &sh->replica[slot].identity;
+	struct xbd_state st;
+
+	if (XBD_STATUS(m->h.stamp) != XBD_S_OK || has_crashed(sh, slot, m))
+		return;
+	memcpy(&st, m->body, sizeof(st));
+	if (st.boot == id->promised.boot)
+		id->has_crashed = false;
+}
+
 void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct co_replica *r = &sh->replica[slot];
 	uint8_t status = XBD_STATUS(m->h.stamp);
 
-	if (co_has_promised(r))
+	if (co_has_promised(r)) {
+		note_end_of_wait(sh, slot, m);
 		return;
+	}
 	r->identity.has_replied = true;
-	if (co_member_has_left(sh, slot) && (status == XBD_S_MOVED || status == XBD_S_NOSHARD)) {
+	r->identity.lacks_shard = status == XBD_S_MOVED || status == XBD_S_NOSHARD;
+	if (co_member_has_left(sh, slot) && r->identity.lacks_shard) {
 		co_member_free_slot(sh, slot);
 		return;
 	}
@@ -107,6 +130,7 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 	if (r->identity.too_old || !take_state(sh, slot, m))
 		return;
 	co_replica_advance(sh, slot, REPLICA_HAS_PROMISED);
+	r->identity.has_crashed = has_crashed(sh, slot, m);
 	co_lease_set_grant(sh->co, r, m->h.commit);
 	if (!sh->recovery.served)
 		note_last_write(sh->co, m->h.ver2 >> XBD_PROMISED_AGE_SHIFT);

@@ -200,7 +200,7 @@ static void check_progress(struct co_shard *sh)
 	struct co_recovery *rc = &sh->recovery;
 	bool stuck;
 
-	if (sh->phase == CO_OPENING && rc->majority_at &&
+	if (sh->phase == CO_OPENING && rc->majority_at && !sh->admission.needed &&
 	    sh->co->now - rc->majority_at >= UNRESOLVED_NS) {
 		co_member_report_damaged(sh);
 		co_epoch_begin(sh); /* those that promised may have been replaced since */
@@ -263,7 +263,7 @@ uint64_t co_recovery_deadline(const struct co_shard *sh)
 		return rc->not_before;
 	if (rc->retry_at)
 		return rc->retry_at;
-	if (sh->phase == CO_OPENING && rc->majority_at)
+	if (sh->phase == CO_OPENING && rc->majority_at && !sh->admission.needed)
 		at = rc->majority_at + UNRESOLVED_NS;
 	if ((sh->phase == CO_RESOLVING && !co_awaits_syncs(sh)) || sh->phase == CO_ACCEPTING)
 		at = last_progress_at(sh) + rc->stuck_ns;

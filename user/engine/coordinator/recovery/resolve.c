@@ -112,6 +112,14 @@ bool co_resolve_is_possible(const struct co_shard *sh)
 	return choose_record(sh, co_slots_promised(sh), &rec) || co_member_find_last_copies(sh);
 }
 
+uint8_t co_resolve_find_needed(const struct co_shard *sh)
+{
+	const uint8_t here = co_slots_promised(sh);
+	struct xbd_record rec;
+
+	return choose_record(sh, here, &rec) ? co_torn_find_awaited(sh, &rec, here) : 0;
+}
+
 static uint32_t find_newest_epoch(const struct co_shard *sh, const struct xbd_record *rec,
 				  uint8_t here)
 {
@@ -275,7 +283,8 @@ static uint8_t drop_if_spare(const struct co_shard *sh, uint8_t here, uint8_t sl
 
 	return slots && choose_record(sh, rest, &rec) &&
 			       find_newest_epoch(sh, &rec, rest) == newest &&
-			       !co_torn_find_needed(sh, &rec, rest)
+			       !co_torn_find_needed(sh, &rec, rest) &&
+			       !co_torn_find_awaited(sh, &rec, rest)
 		       ? rest
 		       : here;
 }

@@ -11,6 +11,8 @@
 
 /* Could the shard be resolved with the promises that are here? */
 bool co_resolve_is_possible(const struct co_shard *sh);
+/* The absent stores that may have the only copy of a complete write. */
+uint8_t co_resolve_find_needed(const struct co_shard *sh);
 /* Resolve the shard. True = voters and learners are named; false = wait for more promises. */
 bool co_resolve(struct co_shard *sh);
 /* Make a replica that does not vote a learner, unless it is no member any more. What it has in

@@ -5,6 +5,7 @@
 
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/slots.h"
+#include "engine/core/crash.h"
 
 static uint64_t shorten_name(const struct xbd_uuid *uuid)
 {
@@ -120,6 +121,9 @@ void co_starts_update(struct co_shard *sh)
 		seen[i].uuid8 = shorten_name(name);
 		seen[i].boot = here ? id->promised.boot : find_last_start(sh, name);
 	}
+	crash_set_notes(seen, sh->phase == CO_RESOLVING || XBD_RULE(W9_BACK)
+				      ? sh->record.d_mask & (uint8_t)~co_slots_promised(sh)
+				      : crash_get_away(rc->seen));
 	if (memcmp(seen, rc->seen, sizeof(seen)) == 0)
 		return;
 	memcpy(rc->seen, seen, sizeof(seen));

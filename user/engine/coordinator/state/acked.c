@@ -55,6 +55,25 @@ bool co_acked_check_block(struct co_shard *sh, uint32_t block, uint64_t version)
 	return check(sh, held);
 }
 
+void co_acked_end_epoch(struct co_shard *sh)
+{
+	uint8_t current = 0;
+
+	if (sh->phase != CO_SERVING)
+		return;
+	FOR_BITS (i, co_slots_synced(sh))
+		current |= sh->replica[i].dirty.count ? 0 : bit8(i);
+	FOR_WRITES (sh, op)
+		if (op->phase == OP_COMPLETE)
+			current &= op->write.acked;
+	sh->acked.behind = (uint8_t)~current;
+}
+
+bool co_acked_covers(const struct co_shard *sh, uint64_t version)
+{
+	return version <= sh->acked.write[HIGHEST].version;
+}
+
 void co_acked_note_served(struct co_shard *sh)
 {
 	sh->acked.missing = false;

@@ -19,6 +19,10 @@ void co_acked_mark_regions(struct co_shard *sh, uint8_t voters);
 /* Is `version`, which the voters hold, at least the one that was acknowledged for the block? */
 bool co_acked_check_block(struct co_shard *sh, uint32_t block, uint64_t version);
 /* The shard serves again, so its stores have passed the checks. */
+/* Before the writes in flight and the dirty regions are forgotten. */
+void co_acked_end_epoch(struct co_shard *sh);
+/* May this owner have acknowledged the version? */
+bool co_acked_covers(const struct co_shard *sh, uint64_t version);
 void co_acked_note_served(struct co_shard *sh);
 /* The highest one that a member has reported for an earlier epoch; 0 = none remembers it. */
 uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch);

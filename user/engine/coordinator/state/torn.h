@@ -10,8 +10,8 @@
 
 /* The stores outside of `here` that may have the only good copies of a write under `rec`. */
 uint8_t co_torn_find_needed(const struct co_shard *sh, const struct xbd_record *rec, uint8_t here);
-/* Should the opening wait for such a store? */
-bool co_torn_needs_promise(const struct co_shard *sh);
+/* The same for writes that a crash may have cost without a note. The opening waits for these. */
+uint8_t co_torn_find_awaited(const struct co_shard *sh, const struct xbd_record *rec, uint8_t here);
 /* The opening decides with the stores in `here`. */
 void co_torn_note_resolved(struct co_shard *sh, uint8_t here);
 void co_torn_note_synced(struct co_shard *sh, uint8_t slot);

@@ -393,6 +393,8 @@ static void use_super(struct store *st)
 	}
 	st->recover->interrupted = !st->super->clean && st->super->recovered != st->super->boot;
 	st->super->boot++;
+	if (!st->recovery.clean && !st->recovery.stopped)
+		st->super->crash_boot = st->super->boot;
 	st->super->stamps.boot += st_has_stamps(st);
 	if ((st->recover->summary || map->boot) && fmt_is_mapped(st->super))
 		st->super->recovered = st->super->boot;

@@ -384,8 +384,10 @@ struct xbd_info {
 #define XBD_INFO_RESERVE 16777216u  /* for shard 0: `commit` is the free blocks kept for clients */
 #define XBD_INFO_BOOK	 33554432u  /* the shard has XBD_MARK_BOOK */
 #define XBD_INFO_COMPARE 268435456u /* the scrub requests a comparison of the shard's replicas */
-/* Of the shard: the disk may have lost its last writes. */
-#define XBD_INFO_CRASHED 0x80000000u
+/* Of the shard: a write may wait for the space of its cuts; the disk may have lost its last ones.
+ */
+#define XBD_INFO_HOLDS_SPACE 0x40000000u
+#define XBD_INFO_CRASHED     0x80000000u
 /* `block` of INFO, with the start counter in `commit`: clears XBD_INFO_CRASHED of the shard. */
 #define XBD_INFO_STOP_WAITING 16u
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
@@ -427,6 +429,11 @@ struct xbd_load {
 #define XBD_FORWARDS	 8u /* ... if the sender knows PEER and can be the head of a relay */
 #define XBD_DISK_BITS	 0xff0u /* ... the state of the disk, also in `ver2` of PROMISED: wire.md */
 #define XBD_REST_MAX_MS	 30000u /* an owner that is not heard for longer does not rest */
+
+/* `ver2` of LEASED without BAD: the store has cuts that may give way to writes. */
+#define XBD_LEASED_EXPENDABLE (1ull << 34)
+/* `block` of LEASE, LEASES and RELEASE: the cuts of this volume do not. */
+#define XBD_LEASE_KEEPS_CUTS 1u
 
 /* `commit` of PROMISED: how many ms the store's leases last. */
 #define XBD_LEASE_MIN_MS 50u  /* no store grants less */

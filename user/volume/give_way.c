@@ -21,9 +21,32 @@ static const struct xbd_book_snapshot *find_expendable(const struct volume *vol,
 	return NULL;
 }
 
+/* The manager deletes the rounds of a mirror before the last one that both sites have. */
+static bool has_former_round(const struct ledger *l)
+{
+	const struct xbd_book_mirror *m = ledger_get_mirror(l);
+
+	for (uint32_t i = 0, no; m && (no = ledger_snapshot_at(l, i)); i++) {
+		const struct xbd_book_snapshot *s = ledger_get(l, no);
+
+		if (xbd_mirror_holds(m, &s->id))
+			break;
+		if (!(s->flags & XBD_SNAPSHOT_HIDDEN) && !s->holds[0] &&
+		    !memcmp(&s->id, &m->id, XBD_MIRROR_ID_SHARED))
+			return true;
+	}
+	return false;
+}
+
 void volume_offer_space(struct volume *vol)
 {
-	co_offer_space(vol->co, find_expendable(vol, &(uint32_t){0}));
+	enum co_offer offer = CO_OFFER_NONE;
+
+	if (find_expendable(vol, &(uint32_t){0}))
+		offer = CO_OFFER_NOW;
+	else if (ledger_state(vol->ledger) || has_former_round(vol->ledger))
+		offer = CO_OFFER_LATER;
+	co_offer_space(vol->co, offer);
 }
 
 void volume_give_way(struct volume *vol)

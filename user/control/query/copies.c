@@ -26,6 +26,7 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 		.damaged = info->flags & XBD_INFO_DAMAGED,
 		.wants_comparison = info->flags & XBD_INFO_COMPARE,
 		.has_crashed = info->flags & XBD_INFO_CRASHED,
+		.holds_space = info->flags & XBD_INFO_HOLDS_SPACE,
 		.used = info->flags & XBD_INFO_USED ? info->ended : 0,
 		.name = info->store,
 		.promised = info->promised,

@@ -27,6 +27,7 @@ struct copy {
 	bool damaged;
 	bool wants_comparison; /* XBD_INFO_COMPARE */
 	bool has_crashed;      /* XBD_INFO_CRASHED */
+	bool holds_space;      /* XBD_INFO_HOLDS_SPACE */
 	uint8_t away;	       /* with has_record: crash_get_away() ... */
 	uint32_t ballot;       /* ... and the record to which it belongs */
 	bool beyond_repair;    /* after damage_survey(): no replica has what it lacks */

@@ -467,8 +467,12 @@ uint64_t co_mem_bytes(const struct co *co);
  * -ENOSPC: a store has only the space left that it reserves for clients.
  */
 int co_take_space(struct co *co, uint64_t offset, uint64_t bytes);
-/* Can the caller free space? Then a client's write that lacks it first waits for that. */
-void co_offer_space(struct co *co, bool can_free);
+/*
+ * Has the volume expendable snapshots? Then clients' writes that lack space wait for them, also
+ * those of other volumes. NOW: the caller can delete them; LATER, as at first: a manager may.
+ */
+enum co_offer { CO_OFFER_LATER, CO_OFFER_NOW, CO_OFFER_NONE };
+void co_offer_space(struct co *co, enum co_offer offer);
 /* True once after an offer: the caller must free the space now. */
 bool co_claim_offered_space(struct co *co);
 

@@ -153,6 +153,12 @@ static uint64_t find_awaited_nodes(const struct co_op *op)
 {
 	uint64_t nodes = 0;
 
+	if (op->phase == OP_BLOCKED && op->kind == CO_WRITE && op->write.space == SPACE_GROWS) {
+		FOR_SLOTS (op->sh, i)
+			if (co_space_is_full(&op->sh->replica[i]))
+				nodes |= 1ull << op->sh->replica[i].node;
+		return nodes;
+	}
 	if (op->phase != OP_WRITES)
 		return op->phase != OP_BLOCKED && op->read.request_number ? 1ull << op->read.node
 									  : 0;

@@ -181,6 +181,7 @@
 	X(O9_WAY_OUT, "the changes that free space or undo a step work on full stores")            \
 	X(O9_GIVE_WAY,                                                                             \
 	  "the snapshot of a backup is deleted before a write fails for lack of space")            \
+	X(O9_AWAIT, "a write waits for the space of other volumes' expendable snapshots")          \
 	X(O4_PROGRESS, "a step that makes no progress gives way")                                  \
 	X(O8_HOLD, "a held snapshot is kept")                                                      \
 	X(O8_EXPIRE, "a reader that starts during retention is either seen or refused")            \

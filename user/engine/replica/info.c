@@ -58,6 +58,7 @@ static void describe_shard(struct replica *r, uint32_t id, struct xbd_info *info
 	info->flags |= rec_has_book(&state->rec) ? XBD_INFO_BOOK : 0;
 	info->flags |= replica_wants_comparison(r, sh) ? XBD_INFO_COMPARE : 0;
 	info->flags |= replica_has_crashed(r, sh) ? XBD_INFO_CRASHED : 0;
+	info->flags |= replica_holds_wanted_space(r, sh) ? XBD_INFO_HOLDS_SPACE : 0;
 	if (replica_is_in_use(r, sh) || sh->promise.phase != PROMISE_NONE)
 		info->flags |= XBD_INFO_OWNED;
 	else if (sh->closed)

@@ -74,8 +74,10 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 	if (!r->cfg.witness) {
 		struct replica_space space = replica_find_space(r, sh->id);
 
-		if (!s.flags)
+		if (!s.flags) {
 			s.block = space.reserve;
+			s.ver2 |= replica_report_expendable(r, space.blocks);
+		}
 		s.commit |= space.blocks * XBD_BLOCK_SIZE | XBD_ROOM_SAID | XBD_FORWARDS;
 		s.commit |= store_is_full(r->store) ? XBD_ROOM_NOSPACE : 0;
 		if (space.reserve == XBD_LEASED_RESERVED || !store_free_space(r->store))
@@ -90,6 +92,7 @@ void replica_handle_lease(struct replica *r, struct replica_shard *sh, const str
 	if (!replica_set_owner_peer(sh, m->h.ver, m->from))
 		return;
 	take_commit_point(r, sh, m);
+	sh->keeps_cuts = m->h.block & XBD_LEASE_KEEPS_CUTS;
 	if (sh->lease_epoch != XBD_VER_EPOCH(m->h.ver))
 		sh->leases = 0;
 	replica_extend_lease(r, sh, m);
@@ -125,6 +128,7 @@ void replica_handle_release(struct replica *r, const struct xbd_msg *m)
 		return;
 	sh->lease_until = 0;
 	sh->rests_until = parked_until;
+	sh->keeps_cuts = m->h.block & XBD_LEASE_KEEPS_CUTS;
 	take_commit_point(r, sh, m);
 	sh->commit_point_dirty |= replica_was_open(replica_get_state(r, sh->id));
 	save_commit_point(r, sh);

@@ -4,6 +4,10 @@
 
 #define MARGIN_SHARE 32u /* of the store: for thin volumes and snapshots */
 #define UPDATE_NS    NS_S
+#define AMPLE_BLOCKS (1u << 18) /* more than the shards write between two reports */
+#define FREEING_NS   (5 * NS_S) /* until the space of a deleted cut begins to return */
+#define WANTED_NS    (XBD_HEARD_REST_MS * NS_MS)
+#define CUTS_AT_ONCE 64u
 
 static struct store_room find_room(struct replica *r, uint32_t shard)
 {
@@ -37,6 +41,52 @@ uint64_t replica_count_reserve(struct replica *r)
 {
 	r->ops.update_reserve(r->store);
 	return r->ops.find_room(r->store, XBD_SHARDS_MAX).reserved + r->info.slots / MARGIN_SHARE;
+}
+
+static bool has_kept_blocks(const struct replica *r, uint32_t shard)
+{
+	struct xbd_cut cuts[CUTS_AT_ONCE];
+	uint64_t from = 0;
+
+	for (size_t n; (n = store_list_cuts(r->store, shard, from, cuts, CUTS_AT_ONCE));) {
+		for (size_t i = 0; i < n; i++)
+			if (cuts[i].kept)
+				return true;
+		from = cuts[n - 1].ver + 1;
+	}
+	return false;
+}
+
+/* Within a shard's promise, the space of its cuts would only return to its own reserve. */
+static bool has_expendable_space(struct replica *r, const struct replica_shard *sh)
+{
+	return !sh->keeps_cuts && has_kept_blocks(r, sh->id) &&
+	       r->ops.find_room(r->store, sh->id).reserved ==
+		       r->ops.find_room(r->store, XBD_SHARDS_MAX).reserved;
+}
+
+uint64_t replica_report_expendable(struct replica *r, uint64_t blocks)
+{
+	struct replica_expendable *e = &r->expendable;
+
+	if (blocks >= AMPLE_BLOCKS || !r->ops.find_room)
+		return 0;
+	if (blocks < XBD_OP_BLOCKS && r->now >= e->wanted_until)
+		e->search_at = 0; /* writes are about to fail */
+	if (blocks < XBD_OP_BLOCKS)
+		e->wanted_until = r->now + WANTED_NS;
+	if (r->now >= e->search_at) {
+		e->search_at = r->now + UPDATE_NS;
+		for (uint32_t i = 0; i < r->nshards && e->until != r->now + FREEING_NS; i++)
+			if (has_expendable_space(r, &r->shards[i]))
+				e->until = r->now + FREEING_NS;
+	}
+	return r->now < e->until ? XBD_LEASED_EXPENDABLE : 0;
+}
+
+bool replica_holds_wanted_space(struct replica *r, const struct replica_shard *sh)
+{
+	return r->now < r->expendable.wanted_until && has_expendable_space(r, sh);
 }
 
 /* Deleting a snapshot changes the book, and a rollback also rewrites the first block. */

@@ -136,12 +136,20 @@ static bool holds_scarce_space(struct cluster *cl, const struct nodes *nodes,
 	       !cuts_survey_all(&c, 1, cl, nodes) && takes_scarce_space(&c, nodes);
 }
 
-void backup_give_way(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+int backup_release_space(struct cluster *cl, const char *volume)
 {
-	if (GUARD(BACKUP_SPARES_OTHERS, holds_scarce_space(cl, nodes, v)) &&
-	    backup_drop_snapshots(cl, v->name, NULL) > 0)
+	const int n = backup_drop_snapshots(cl, volume, NULL);
+
+	if (n > 0)
 		cluster_record(cl,
 			       "deleted the snapshot of the last backup of %s, because a store is "
 			       "nearly full: the next backup is a full one",
-			       v->name);
+			       volume);
+	return n;
+}
+
+void backup_give_way(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	if (GUARD(BACKUP_SPARES_OTHERS, holds_scarce_space(cl, nodes, v)))
+		(void)backup_release_space(cl, v->name);
 }

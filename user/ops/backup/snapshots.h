@@ -20,7 +20,9 @@ int backup_was_written_since(struct cluster *cl, const struct meta_volume *v,
  * Returns their number, or an error.
  */
 int backup_drop_snapshots(struct cluster *cl, const char *volume, const struct backup *kept);
-/* Deletes them if the volume's snapshots hold space that other volumes may soon lack. */
+/* The same for all of them, with an event that names the lack of space. */
+int backup_release_space(struct cluster *cl, const char *volume);
+/* Does that if the volume's snapshots hold space that other volumes may soon lack. */
 void backup_give_way(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v);
 
 #endif

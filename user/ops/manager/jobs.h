@@ -17,6 +17,8 @@ int64_t jobs_start_schedules(struct workers *all);
 void jobs_start_mirrors(struct workers *all, const struct cluster_view *w, uint64_t ahead_ms);
 /* Frees leftovers, and cleans up after clones. returns: grows whenever a node has come back. */
 void jobs_start_cleanup(struct workers *all, const struct cluster_view *w, uint64_t returns);
+/* space.c: for volumes whose snapshots hold space that writes lack. */
+void jobs_start_space(struct workers *all, const struct cluster_view *w);
 /* weak_clones.c: for clones that have more replicas than their bases. */
 void jobs_start_weak_clones(struct workers *all, const struct cluster_view *w, uint64_t returns);
 

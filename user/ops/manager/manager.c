@@ -197,6 +197,7 @@ static int act(struct manager *m, const struct cluster_view *w, const struct bal
 	for (size_t i = 0; i < w->nvolumes; i++)
 		jobs_watch_holder(&m->workers, w, &w->volumes[i]);
 	pending_settle(m->cl, NULL);
+	jobs_start_space(&m->workers, w);
 	jobs_start_cleanup(&m->workers, w, m->returns);
 	jobs_start_weak_clones(&m->workers, w, m->returns);
 	jobs_start_comparisons(&m->workers, w, b, m->returns);

@@ -4,6 +4,7 @@ ops_src += files(
     'manager.c',
     'mirror_watch.c',
     'nodes.c',
+    'space.c',
     'weak_clones.c',
     'workers.c',
 )

@@ -23,6 +23,7 @@ static const struct {
 	[JOB_REDUNDANCY] = {"redundancy of a clone", 4, 2000, 120000, 3600000},
 	[JOB_SWEEP] = {"cleanup of stores", 1, 5000, 300000, 300000, 600000},
 	[JOB_COMPARE] = {"comparison", 2, 10000, 3600000, 600000},
+	[JOB_SPACE] = {"release of space", 4, 1000, 15000, 1000, 180000},
 	[JOB_MIRROR_ENDS] = {"end of mirrors", 1, 5000, 60000, 300000},
 	[JOB_MIRROR] = {"mirror", 256, 2000, 30000},	     /* they queue for their site */
 	[JOB_MIRROR_SESSION] = {"mirror", 256, 2000, 10000}, /* mostly idle between rounds */

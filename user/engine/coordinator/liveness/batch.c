@@ -22,6 +22,7 @@ static void send_batch(struct co *co, uint32_t node)
 	} else {
 		s = lease_list_message(l, XBD_T_LEASES, b->first.stamp, 0);
 		s.ver2 = b->first.ver2;
+		s.block = b->first.block;
 		send_to_node(co, node, &s);
 	}
 	l->count = 0;

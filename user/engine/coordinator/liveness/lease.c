@@ -102,6 +102,7 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 		.sender = XBD_SLOT_NONE,
 		.shard = sh->id,
 		.ver = co_new_request_number(sh),
+		.block = sh->co->spare.keeps_cuts ? XBD_LEASE_KEEPS_CUTS : 0,
 		.commit = slot == XBD_SLOT_WITNESS ? 0 : co_inflight_commit_point(sh, slot),
 		.stamp = sh->co->now & XBD_STAMP_MASK,
 	};

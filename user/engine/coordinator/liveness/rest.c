@@ -121,10 +121,12 @@ void co_rest_announce(struct co_shard *sh)
 	FOR_SLOTS (sh, i)
 		if (co_has_promised(&sh->replica[i]))
 			co_send_to(sh, bit8(i),
-				   &(struct xbd_send){.type = XBD_T_LEASE,
-						      .sender = XBD_SLOT_NONE,
-						      .shard = sh->id,
-						      .ver = co_new_request_number(sh),
-						      .ver2 = sh->co->rest_every_ns / NS_MS +
-							      LATE_MS});
+				   &(struct xbd_send){
+					   .type = XBD_T_LEASE,
+					   .sender = XBD_SLOT_NONE,
+					   .shard = sh->id,
+					   .block = sh->co->spare.keeps_cuts ? XBD_LEASE_KEEPS_CUTS
+									     : 0,
+					   .ver = co_new_request_number(sh),
+					   .ver2 = sh->co->rest_every_ns / NS_MS + LATE_MS});
 }

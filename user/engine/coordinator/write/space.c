@@ -10,6 +10,7 @@
 
 #define REPORT_NS (60000 * NS_MS) /* one report for a store that is around the limit */
 #define SPARE_NS  (20000 * NS_MS) /* less than the usual timeout of a guest */
+#define OTHERS_NS (90 * NS_S)	  /* without a manager, the backups' timer runs once a minute */
 #define SPARE_OPS 8u		  /* for the change of the book that frees the space */
 
 /* The fewest stores that a write has to be on. */
@@ -55,6 +56,12 @@ void co_space_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hd
 	s->free_bytes = leased->commit;
 	s->at = asked_at;
 	s->counted = s->had;
+	if (!(leased->flags & XBD_F_BAD))
+		s->has_expendable = leased->ver2 & XBD_LEASED_EXPENDABLE;
+	if (!s->has_expendable || !co_space_is_full(r))
+		s->full_at = 0;
+	else if (!s->full_at)
+		s->full_at = sh->co->now;
 	co_reserve_note_answer(sh, slot, leased);
 	if (co_space_is_full(r) && !was_full &&
 	    (!s->reported_at || sh->co->now - s->reported_at >= REPORT_NS)) {
@@ -89,10 +96,11 @@ static bool is_short(const struct co_op *op, bool certain)
 	       count_bits(there & ~full) < fewest_copies(sh);
 }
 
-void co_offer_space(struct co *co, bool can_free)
+void co_offer_space(struct co *co, enum co_offer offer)
 {
+	co->spare.keeps_cuts = offer == CO_OFFER_NONE;
 	if (co->spare.state != SPARE_WANTED)
-		co->spare.state = can_free ? SPARE_OFFERED : SPARE_NONE;
+		co->spare.state = offer == CO_OFFER_NOW ? SPARE_OFFERED : SPARE_NONE;
 }
 
 bool co_claim_offered_space(struct co *co)
@@ -103,6 +111,28 @@ bool co_claim_offered_space(struct co *co)
 	return true;
 }
 
+/*
+ * Would enough stores have room if the snapshots that they report gave way? One that stays full has
+ * a holder that does not, and so the wait ends for later writes too.
+ */
+static bool expects_space(const struct co_op *op)
+{
+	const struct co_shard *sh = op->sh;
+	const uint64_t now = sh->co->now;
+	uint8_t freeing = 0, able = 0;
+
+	FOR_BITS (i, co_slots_counting(sh) & co_slots_usable(sh)) {
+		const struct co_space *s = &sh->replica[i].space;
+
+		if (s->free_bytes >= co_op_bytes(op) && !(op->write.refused >> i & 1))
+			able |= bit8(i);
+		else if (s->has_expendable && (!s->full_at || now - s->full_at < OTHERS_NS))
+			freeing |= bit8(i);
+	}
+	return freeing && count_bits(able | freeing) >= fewest_copies(sh) &&
+	       now - op->req->start_ns < OTHERS_NS && XBD_RULE(O9_AWAIT);
+}
+
 /* Instead of a refusal. */
 static bool await_spare(const struct co_op *op)
 {
@@ -110,9 +140,12 @@ static bool await_spare(const struct co_op *op)
 
 	if (op->req->in_book || op->req->step != REQ_OF_CLIENT)
 		return false;
-	if (co->spare.state == SPARE_OFFERED && XBD_RULE(O9_GIVE_WAY))
-		co->spare = (struct co_spare){SPARE_WANTED, co->now + SPARE_NS};
-	return co->now < co->spare.until && co->operations.used + SPARE_OPS <= co->cfg.ops_max;
+	if (co->spare.state == SPARE_OFFERED && XBD_RULE(O9_GIVE_WAY)) {
+		co->spare.state = SPARE_WANTED;
+		co->spare.until = co->now + SPARE_NS;
+	}
+	return (co->now < co->spare.until || expects_space(op)) &&
+	       co->operations.used + SPARE_OPS <= co->cfg.ops_max;
 }
 
 static void refuse_write(struct co_op *op)

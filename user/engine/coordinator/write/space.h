@@ -12,7 +12,8 @@
  * is tried again; the others go on. When no store has taken it, a new epoch keeps late copies out,
  * and it ends with ENOSPC as well.
  *
- * Both first wait for a while if the caller has offered to free space.
+ * Both first wait for a while if the caller has offered to free space, or the stores report
+ * expendable snapshots.
  */
 #ifndef XBD_CO_SPACE_H
 #define XBD_CO_SPACE_H

@@ -144,8 +144,9 @@ unsigned node_damage(unsigned machine, uint64_t value)
 	for (size_t i = 0; i < COUNT(d->page); i++) {
 		uint8_t *page = d->page[i];
 
+		/* A tag covers the end of each sector. */
 		if (!page || memcmp(page, &value, sizeof(value)) ||
-		    memcmp(page, page + sizeof(value), PAGE - sizeof(value)))
+		    memcmp(page, page + sizeof(value), 512 - 2 * sizeof(value)))
 			continue;
 		page[PAGE / 2] ^= 1;
 		n++;

@@ -160,7 +160,7 @@ STUB(int, meta_open_with, 0, struct meta **out, const char *location, const stru
      char *why, size_t why_size)
 STUB(int, path_make_dir, PROCEEDS, const char *path)
 STUB(int, nodes_query, __wrap_nodes_load(cl, nodes), struct cluster *cl, struct nodes *nodes)
-STUB(int, node_remove, 0, struct cluster *cl, const char *name)
+STUB(int, node_remove, 0, struct cluster *cl, const char *name, bool force)
 STUB(int, preflight_host, 0, struct site *s, struct newcomer *n)
 STUB(int, route_query, 0, const char *to, char from[INET6_ADDRSTRLEN], unsigned *mtu)
 STUB(int, site_load, 0, struct site *s)

@@ -104,31 +104,51 @@ static int restrict_stores(struct cluster *cl, struct cluster_view *w, const cha
 	return 0;
 }
 
+static bool is_eligible(const struct cluster_view *w, const char *class, size_t i)
+{
+	return !w->nodes.node[i].witness && !w->stores[i].closed &&
+	       class_admits(class, &w->nodes.node[i]);
+}
+
+/* False if one machine would get a majority. */
+static bool can_spread(const struct cluster_view *w, const char *class, uint32_t replicas)
+{
+	bool *allowed = calloc(w->nodes.n + 1, sizeof(*allowed));
+	uint32_t fitting;
+
+	XBD_ASSERT(allowed);
+	for (size_t i = 0; i < w->nodes.n; i++)
+		allowed[i] = is_eligible(w, class, i);
+	fitting = place_count_fitting(w->stores, (uint32_t)w->nodes.n, allowed, replicas);
+	free(allowed);
+	return fitting == replicas;
+}
+
 /* By number of replicas. class: "" = all nodes. */
 static json_t *list_usable(const struct cluster_view *w, const char *class,
 			   struct place_room *stores)
 {
 	json_t *list = json_array();
-	uint32_t count = 0, eligible = 0;
+	uint32_t count = 0;
 
 	for (size_t i = 0; i < w->nodes.n; i++) {
 		const struct node_live *live = &w->nodes.live[i];
 		uint64_t blocks = live->info.flags & XBD_INFO_NOSPACE ? 0 : live->free;
 
-		if (w->nodes.node[i].witness || w->stores[i].closed ||
-		    !class_admits(class, &w->nodes.node[i]))
+		if (!is_eligible(w, class, i))
 			continue;
-		eligible++;
 		if (node_works(live))
 			stores[count++] =
 				(struct place_room){blocks, w->stores[i].host, w->stores[i].disk};
 	}
 	for (uint32_t n = 1; n <= XBD_REPLICAS_MAX; n++) {
 		/* Volumes are still written with a majority, or with half and a witness. */
-		bool needs_absent = n > count && n <= eligible && 2 * count >= n;
+		bool needs_absent = n > count && 2 * count >= n;
+		uint64_t blocks = 0;
 
-		PACK_ITEM(list, "{s:i, s:I}", "replicas", (int)n, "free",
-			  BYTES(place_count_usable(stores, count, needs_absent ? count : n)));
+		if (can_spread(w, class, n))
+			blocks = place_count_usable(stores, count, needs_absent ? count : n);
+		PACK_ITEM(list, "{s:i, s:I}", "replicas", (int)n, "free", BYTES(blocks));
 	}
 	return list;
 }

@@ -3,6 +3,7 @@
 
 #include "base/guard.h"
 #include "base/uuid.h"
+#include "engine/placement/capacity.h"
 #include "engine/placement/majority.h"
 
 /* The address without its port, "10.0.0.1" or "[fd00::1]". */

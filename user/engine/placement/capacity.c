@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "engine/placement/majority.h"
 #include "proto/wire.h"
 
 /* The free space of disks or of hosts. */
@@ -69,4 +70,22 @@ uint64_t place_count_usable(const struct place_room *stores, uint32_t count, uin
 	/* With fewer hosts than replicas, each host gets at least one. */
 	return min_u64(count_fitting(&disks, replicas),
 		       count_fitting(&hosts, (uint32_t)min_u64(replicas, hosts.count)));
+}
+
+/* A disk lies within one machine, so taking each store that fits finds the most. */
+uint32_t place_count_fitting(const struct place_store *stores, uint32_t count, const bool *allowed,
+			     uint32_t wanted)
+{
+	uint32_t taken[XBD_REPLICAS_MAX], n = 0;
+
+	XBD_ASSERT(wanted <= XBD_REPLICAS_MAX);
+	for (uint32_t i = 0; i < count && n < wanted; i++) {
+		bool fits = allowed[i] && !place_has_majority(stores, i, taken, n, wanted);
+
+		for (uint32_t k = 0; k < n; k++)
+			fits &= !place_shares_disk(&stores[i], &stores[taken[k]]);
+		if (fits)
+			taken[n++] = i;
+	}
+	return n;
 }

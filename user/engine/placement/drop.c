@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "engine/placement/capacity.h"
 #include "engine/placement/majority.h"
 #include "engine/placement/target.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/placement/majority.h"
 
-#include "base/assert.h"
 #include "base/guard.h"
 
 static uint32_t count_votes(const struct place_store *stores, uint32_t at, const uint32_t *others,
@@ -28,22 +27,4 @@ bool place_gains_majority(const struct place_store *stores, uint32_t from, uint3
 	return place_has_majority(stores, to, others, n, n + 1) &&
 	       (from == PLACE_NONE ||
 		count_votes(stores, to, others, n) > count_votes(stores, from, others, n));
-}
-
-/* A disk lies within one machine, so taking each store that fits finds the most. */
-uint32_t place_count_fitting(const struct place_store *stores, uint32_t count, const bool *allowed,
-			     uint32_t wanted)
-{
-	uint32_t taken[XBD_REPLICAS_MAX], n = 0;
-
-	XBD_ASSERT(wanted <= XBD_REPLICAS_MAX);
-	for (uint32_t i = 0; i < count && n < wanted; i++) {
-		bool fits = allowed[i] && !place_has_majority(stores, i, taken, n, wanted);
-
-		for (uint32_t k = 0; k < n; k++)
-			fits &= !place_shares_disk(&stores[i], &stores[taken[k]]);
-		if (fits)
-			taken[n++] = i;
-	}
-	return n;
 }

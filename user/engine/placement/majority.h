@@ -17,8 +17,5 @@ bool place_has_majority(const struct place_store *stores, uint32_t at, const uin
  */
 bool place_gains_majority(const struct place_store *stores, uint32_t from, uint32_t to,
 			  const uint32_t *others, uint32_t n);
-/* How many of `wanted` copies fit on the allowed stores, by this rule and with one on a disk. */
-uint32_t place_count_fitting(const struct place_store *stores, uint32_t count, const bool *allowed,
-			     uint32_t wanted);
 
 #endif

@@ -3,6 +3,7 @@ ops_src += files(
     'await.c',
     'balance.c',
     'balance_run.c',
+    'manual.c',
     'move.c',
     'repair.c',
     'replace.c',

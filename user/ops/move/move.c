@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The replicas of a volume on one node move to another node. */
 #include "base/guard.h"
-#include "ops/volume/class.h"
 #include "base/minmax.h"
 #include "control/query/cuts.h"
 #include "control/query/daemons.h"
@@ -61,6 +60,23 @@ static int check_room(struct move *m, const struct meta_node *to, const struct x
 	return err || !promise ? err : check_promise(m, to, need + promise);
 }
 
+/* A creation may have reserved the space since the plan. Redundancy comes before reservations. */
+static int check_plan(struct move *m, const struct meta_node *to)
+{
+	enum place_reason why = m->step.why;
+	uint64_t blocks = 0;
+	int err;
+
+	if (m->op.v.thin ||
+	    (why != PLACE_REASON_LEVEL && why != PLACE_REASON_FULL && why != PLACE_REASON_CLASS))
+		return 0;
+	FOR_CHANGES (m, c)
+		blocks += meta_shard_blocks(&m->op.v, c->index);
+	err = check_promise(m, to, blocks);
+	m->r->blames_target = err == -ENOSPC;
+	return err;
+}
+
 /* The target must respond, have the registered store, and be large enough. */
 static int check_target(struct move *m)
 {
@@ -73,7 +89,7 @@ static int check_target(struct move *m)
 		err = GUARD(MOVE_TARGET_STORE, node_check_store(cl, to, &info));
 	m->r->blames_target = err;
 	if (err || !m->is_manual) /* the planner goes by real use */
-		return err;
+		return err ?: GUARD(PLAN_PROMISE, check_plan(m, to));
 	return node_check_size(cl, to->name, info.blocks, &m->op.v, "choose another node")
 		       ?: GUARD(MOVE_ROOM, check_room(m, to, &info));
 }
@@ -160,7 +176,7 @@ static bool has_replacements(const struct move *m)
  * A manual move has the step lock only while it starts, so that others can join or cancel it. If
  * the record changes during the wait for the lock, the write fails and all is checked again.
  */
-static int lock_manual_move(struct move *m)
+int move_lock_manual(struct move *m)
 {
 	int err = m->is_manual && !m->has_lock
 			  ? claim_take(m->cl,
@@ -197,10 +213,10 @@ static int mark_replicas(struct move *m, struct commit *commit)
 		return err;
 	if (!has_replacements(m))
 		commit_put_volume(commit, &m->op.v);
-	return lock_manual_move(m) ?: check_target(m);
+	return move_lock_manual(m) ?: check_target(m);
 }
 
-static int begin_move(struct move *m)
+int move_begin(struct move *m)
 {
 	for (struct deadline d = {LAG_MS};;) {
 		int err = move_edit(m, mark_replicas);
@@ -230,7 +246,7 @@ static int end_move(struct move *m, struct commit *commit)
 	return 0;
 }
 
-static int finish_move(struct move *m)
+int move_finish(struct move *m)
 {
 	int err = replicas_await(m);
 	bool remains = false;
@@ -259,49 +275,9 @@ int move_replicas(struct move *m)
 		m->r->limited_volume = m->op.v.uuid;
 		m->r->limited_pid = m->status->pid;
 	}
-	err = begin_move(m) ?: m->nchanges ? finish_move(m) : 0;
+	err = move_begin(m) ?: m->nchanges ? move_finish(m) : 0;
 	if (err == -EINTR || (err && process_is_stopping())) /* an export outlives this process */
 		(void)owner_call(&m->op.owner, &m->op.v, json_pack("{s:s}", "cmd", "pause_moves"),
 				 NULL);
 	return err;
-}
-
-static int find_node(struct move *m, const char *name, const struct meta_node **n)
-{
-	*n = nodes_find(&m->op.nodes, name);
-	if (!*n)
-		return cluster_fail(m->cl, -XBD_ENOTFOUND, "no node \"%s\"; see \"xbd node list\"",
-				    name);
-	if (GUARD(MOVE_NOT_TO_WITNESS, (*n)->witness))
-		return cluster_fail(m->cl, -EINVAL, "node %s is a witness: it holds no data", name);
-	return 0;
-}
-
-/* Without an owner, the move is only recorded so far. */
-static int open_and_move(struct move *m)
-{
-	return lock_manual_move(m) ?: step_run(m->r, &m->step);
-}
-
-int volume_move(struct stepper *r, const char *volume, const char *from, const char *to, bool waits)
-{
-	struct meta_volume first;
-	struct move m = {r, r->cl, {&first, .why = PLACE_REASON_BEGUN}, .is_manual = true};
-	int err = op_begin(&m.op, r->cl, volume, OP_NODES | OP_CURRENT) ?: claim_as_command(r->cl);
-
-	first = m.op.v;
-	first.shards = NULL;
-	if (!err && !(m.changes = calloc(first.nshards, sizeof(*m.changes))))
-		err = cluster_fail_memory(r->cl);
-	err = err ?: find_node(&m, from, &m.step.from) ?: find_node(&m, to, &m.step.to);
-	err = err ?: class_check_node(r->cl, &m.op.v, m.step.to);
-	err = err ?: owner_find(&m.op.owner, &m.op.v, &m.status);
-	err = err ?: replicas_cancel_unrecorded(&m) ?: begin_move(&m);
-	if (!err && m.nchanges && !m.status)
-		err = waits ? open_and_move(&m) : 1;
-	if (m.has_lock)
-		claim_release(r->cl, &(struct claim){CLAIM_STEP, first.uuid});
-	if (!err && m.nchanges && m.status && waits && (err = finish_move(&m)) == -ERR_STALLED)
-		stall_record(r, &m.step);
-	return move_end(&m, err == -ERESTART ? -XBD_ESTALE : err);
 }

@@ -78,6 +78,10 @@ void stall_clear(struct cluster *cl, const struct balance_step *s);
 
 /* move.c */
 
+int move_lock_manual(struct move *m);
+/* Records the changes, and sends them to the owner if there is one. */
+int move_begin(struct move *m);
+int move_finish(struct move *m);
 int move_replicas(struct move *m);
 
 /* replace.c */

@@ -7,6 +7,7 @@
 #include "control/query/ancestry.h"
 #include "control/query/domains.h"
 #include "control/query/hosts.h"
+#include "engine/placement/capacity.h"
 #include "engine/placement/majority.h"
 #include "engine/placement/placement.h"
 #include "ops/volume/class.h"

@@ -174,6 +174,14 @@ struct blk_waiters blk_waiters(const struct blk *b)
 	return w;
 }
 
+bool blk_has_writer(const struct blk *b)
+{
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		if (ch->changed_ns && !ch->fenced)
+			return true;
+	return false;
+}
+
 void blk_mark_all_writers(struct blk *b)
 {
 	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)

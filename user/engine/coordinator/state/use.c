@@ -30,6 +30,11 @@ bool co_use_is_own(const struct co *co)
 	       (u->user && u->user == use_user(u->before)) || !GUARD(ONLY_USER_CLOSES, true);
 }
 
+bool co_use_is_foreign(const struct co *co)
+{
+	return !co_use_is_own(co) && use_user(co->use.before);
+}
+
 uint64_t co_use_word(const struct co *co, enum use_phase phase)
 {
 	const struct co_use *u = &co->use;

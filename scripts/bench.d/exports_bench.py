@@ -18,8 +18,10 @@ import glob
 import json
 import os
 import re
+import signal
 import subprocess
 import time
+from pathlib import Path
 
 from bench_lab import BUILD, Lab, Options, Row, Summary, machine_text, run, summary
 from path_bench import Level
@@ -49,8 +51,10 @@ class Host(Level):
     def start_exports(self, nodes: list[str]) -> None:
         """A volume and its export for each element, on these nodes if it names any."""
         self.state = f"/run/xbd-lab/{self.name}"
-        self.run("kill", "export")
-        del self.pids["export"]
+        os.kill(self.pids.pop("export"), signal.SIGTERM)
+        while not re.search(": stopped$", Path(self.state, "log/export").read_text(encoding="utf-8"), re.MULTILINE):
+            time.sleep(0.1)
+        self.run("xbd", "export", "volume", "delete", "vol0", "--yes")  # it has reserved the space
         self.exports = [self.start(n, where) for n, where in enumerate(nodes)]
         for n in range(len(nodes)):
             self.wait_ready(n)
@@ -60,7 +64,7 @@ class Host(Level):
 
     def start(self, n: int, nodes: str) -> subprocess.Popen[bytes]:
         xbd = [os.path.join(BUILD, "user/cmd/xbd"), "--config", f"{self.state}/xbd.conf"]
-        self.run("xbd", "export", "volume", "create", f"v{n}", "--size", f"{VOLUME_MB}M",
+        self.run("xbd", "export", "volume", "create", f"v{n}", "--size", f"{VOLUME_MB}M", "--thin",
                  *(["--nodes", nodes] if nodes else []))
         with open(f"{self.state}/log/v{n}", "wb") as log:
             return subprocess.Popen(

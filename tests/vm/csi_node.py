@@ -122,7 +122,8 @@ class Load(threading.Thread):
 
 
 def test_file_system_outlives_the_driver_and_grows(fs):
-    v = Volume(fs, 320 * MIB, file_system(fs, flags=["noatime"])).start(d.twice)
+    thin = pairs(thin="true")  # the stores cannot reserve the volumes of both file systems
+    v = Volume(fs, 320 * MIB, file_system(fs, flags=["noatime"]), parameters=thin).start(d.twice)
     assert any(f"/{fs}/".encode() in line and b",discard" in line for line in read("/proc/mounts").splitlines())
     assert os.statvfs(v.target).f_flag & os.ST_NOATIME
     with Load(v.target) as load:
@@ -143,7 +144,8 @@ def test_file_system_outlives_the_driver_and_grows(fs):
     d.call("NodeUnpublishVolume", volume_id=fs, path=v.target + "2")
     d.refuses("FAILED_PRECONDITION", "NodeUnstageVolume", volume_id=fs, path=v.staging)
 
-    clone = Volume(fs + "-clone", 768 * MIB, v.capability, volume_content_source={"volume": {"id": fs}}).start()
+    clone = Volume(fs + "-clone", 768 * MIB, v.capability, parameters=thin,
+                   volume_content_source={"volume": {"id": fs}}).start()
     load.verify(clone.target)
     assert clone.stats().usage[0].total > 600 * MIB
     clone.stop()

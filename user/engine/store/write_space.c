@@ -3,6 +3,7 @@
 #include "engine/store/internal.h"
 #include "engine/store/repair_run.h"
 #include "engine/store/reserve.h"
+#include "proto/book.h"
 
 /* Does the operation need more slots than its blocks hold? A WRITE may not use the spare ones for
  * that. It is asked again until all blocks are known; op->more counts those that hold data. */
@@ -49,11 +50,16 @@ static uint32_t count_zero_floor(const struct store *st, const struct shard *sh,
 	return st->thin.full && floor > SLOTS_READY / 2 ? SLOTS_READY / 2 : floor;
 }
 
-/* Deleting a snapshot changes the book, and a rollback also rewrites the first block. */
+/*
+ * Deleting a snapshot changes the book, and a rollback also rewrites the first block. A remote
+ * writer is entered in the book's head before it can discard anything.
+ */
 static bool may_lead_out(const struct shard *sh, const struct store_op *op)
 {
-	return sh->cuts && op->count == 1 && op->kind != STORE_KEEP &&
-	       (op->block >= XBD_BOOK_AT || !op->block);
+	if (op->count != 1 || op->kind == STORE_KEEP)
+		return false;
+	return sh->cuts ? op->block >= XBD_BOOK_AT || !op->block
+			: op->block == XBD_BOOK_AT + XBD_BOOK_HEAD;
 }
 
 /* While there is history, some slots stay free for compacting it: so dropping a cut always works.

@@ -19,14 +19,9 @@ static void note_address(struct replica *r, struct replica_use *u, uint32_t peer
 
 void replica_note_use(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
-	const struct xbd_record *rec = &replica_get_state(r, sh->id)->rec;
 	uint32_t epoch = XBD_VER_EPOCH(m->h.ver);
 	uint64_t use = m->h.ver2;
 
-	/* 0.1.6 sends no word. Its RELEASE is a close, unless it ends maintenance. */
-	if (m->h.type == XBD_T_RELEASE && !use && rec->place <= 1 && rec->epoch == epoch &&
-	    rec->idle_epoch != epoch)
-		use = use_make(epoch, USE_CLOSED, 0);
 	if (use <= sh->use.word)
 		return;
 	sh->use.word = use;

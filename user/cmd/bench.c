@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/guard.h"
+#include "control/query/last_user.h"
 #include "control/query/service.h"
 #include "control/query/take_over.h"
 #include "cmd/bench.h"
@@ -121,6 +123,7 @@ static int plan_cases(struct bench *b)
 /* Opening a volume takes it from the host that uses it: nobody expects that of a measurement. */
 static int check_free(struct cli *c, const char *name)
 {
+	AUTO(nodes) nodes = {};
 	struct meta_volume v;
 	int err = cluster_get_volume(&c->cluster, name, &v);
 
@@ -129,6 +132,10 @@ static int check_free(struct cli *c, const char *name)
 		cluster_fail(&c->cluster, err,
 			     "%s; --force takes the volume over and runs the benchmark",
 			     c->cluster.why);
+	if (!err && cmd_opt(&c->line, "destroy-data"))
+		err = nodes_query(&c->cluster, &nodes)
+			      ?: GUARD(BENCH_NEEDS_CLOSE,
+				       last_user_query(&c->cluster, &nodes, &v, false));
 	meta_volume_free(&v);
 	return cli_result(c, err);
 }

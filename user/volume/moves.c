@@ -7,6 +7,8 @@
 #include "base/plural.h"
 #include "volume/private.h"
 
+#define AWAITED_NS (6 * NS_S) /* a command repeats its request sooner */
+
 static void set_limit(struct volume *vol, const json_t *limit)
 {
 	uint64_t bytes_per_s = (uint64_t)json_integer_value(limit);
@@ -88,6 +90,7 @@ json_t *volume_handle_move(void *ctx, const json_t *req)
 	int at = volume_find_or_add_node(vol, node, &why);
 	size_t i;
 
+	vol->moved_until = volume_now(vol) + AWAITED_NS;
 	if (at < 0)
 		return json_pack("{s:s}", "error", why);
 	set_limit(vol, json_object_get(req, "limit"));
@@ -126,6 +129,7 @@ json_t *volume_handle_replicas(void *ctx, const json_t *req)
 	json_t *one;
 	size_t i;
 
+	vol->moved_until = volume_now(vol) + AWAITED_NS;
 	if (at < 0)
 		return json_pack("{s:s}", "error", why);
 	set_limit(vol, json_object_get(req, "limit"));

@@ -209,6 +209,7 @@ struct volume {
 	char admin_path[ADMIN_PATH_MAX];
 	uint64_t admin_at;	 /* when the control socket is to get its new name; 0 = it has it */
 	uint64_t summoned_until; /* a command has told the standby to get the volume */
+	uint64_t moved_until;	 /* a command that changes its replicas awaits the result */
 	uint64_t start_ns;
 	uint64_t leave_at;	  /* it has become the secondary of a mirror; 0 = it has not */
 	uint64_t poll_due_at;	  /* a command will fetch the result of its change by then */

@@ -115,7 +115,8 @@ static enum demand_action pass_second(struct demand *d, const struct demand_fact
 	/* A snapshot's hold must not outlast its readers. */
 	if (f->has_vacated || (f->is_snapshot && d->had_client))
 		return DEMAND_CLOSE;
-	if (is_recovering(d, f, now) || now < d->used_ns + LINGER_NS)
+	if (is_recovering(d, f, now) || now < d->used_ns + LINGER_NS ||
+	    GUARD(OPEN_FOR_COMMAND, f->has_command))
 		return DEMAND_NOTHING;
 	d->is_overdue =
 		GUARD(SERVES_WHILE_RESYNCING, f->is_catching_up) && now < d->used_ns + CATCH_UP_NS;

@@ -30,6 +30,7 @@ struct demand_facts {
 	bool is_preferred;   /* it is published to one client, and this host is its first standby */
 	bool has_vacated;    /* for a command, which may delete or rename it */
 	bool is_summoned;
+	bool has_command;    /* which changes its replicas, and must see the result to record it */
 	bool is_outgrown;    /* only a new opening gets its recorded size */
 	bool is_catching_up; /* a replica or the book */
 };

@@ -118,6 +118,7 @@ static struct demand_facts observe(struct worker_volume *v)
 		vol->cfg->standby_named && !vol->cfg->standby_rank && !v->demand.grants.is_shared;
 	f.has_vacated = vol->stands_by && now < vol->handover.away_until;
 	f.is_summoned = now < vol->summoned_until;
+	f.has_command = now < vol->moved_until;
 	f.is_outgrown = vol->is_outgrown;
 	f.is_catching_up = !f.has_clients && volume_is_catching_up(vol);
 	return f;

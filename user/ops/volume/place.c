@@ -378,7 +378,7 @@ static void note_shared_machine(struct cluster *cl, const struct nodes *nodes,
 	if (domains_find_pair(nodes, v, &a, &b))
 		cluster_note(cl,
 			     "nodes %s and %s are on the same machine and hold replicas of the "
-			     "same shard: if that machine fails, the volume becomes unavailable",
+			     "same shard: if that machine fails, the volume loses both",
 			     a->name, b->name);
 }
 

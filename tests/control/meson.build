@@ -73,7 +73,7 @@ foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 
         'mirror_roles', 'mirror_requests',
         'owners', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
         'backups', 'backups_restore', 'backups_space',
-        'machines', 'moves_meet', 'replicas', 'schedules', 'snapshot_commands', 'verify',
+        'machines', 'moves_meet', 'power_cut', 'replicas', 'schedules', 'snapshot_commands', 'verify',
         'volume_checks', 'volume_options',
         'clients', 'closing', 'service', 'service_names', 'service_remote', 'service_writers', 'tcp_writers']
     test('control plane scenarios, ' + name, by_length,

@@ -28,7 +28,7 @@ cat >"$dir/bin/systemctl" <<END
 echo "\$*" >>$dir/calls
 case "\$*" in
 show*) echo "a disk is slow" ;;
-*'is-enabled xbdd@n1.service') [ ! -e $dir/disabled ] ;;
+*'is-enabled xbdd@'*) [[ \$* = *@n1.service && ! -e $dir/disabled ]] ;;
 *'start xbdd@n1.service')
 	[[ \$* != *restart* ]] || kill \$(cat $dir/pid)
 	while [[ \$* = *restart* ]] && kill -0 \$(cat $dir/pid); do sleep 0.1; done

@@ -57,7 +57,7 @@ static void verbs_are_offered_in_place_of_their_former_flags(void **state)
 	offers("man", "manager\n", "manager\nmanager");
 	offers("manager ", "status\npause\nresume\n--limit\n", "--pause");
 	offers("receive ", "offset\nabort\n<volume>\n", "--abort");
-	offers("receive abort ", "<volume>\n--config\n", "offset");
+	offers("receive abort ", "<volume>\n--force\n", "offset");
 	offers("receive db ", "--replicas\n", "abort");
 }
 

@@ -168,7 +168,7 @@ for _ in $(seq 100); do
 done
 refused "volume $claim is in use" volume delete $claim
 ok $claim volume info $claim
-if "$xbd" --meta "$dir/meta" --run-dir "$dir/$(printf '%070d' 0)" --key-file "$dir/key" export $claim >"$dir/out" 2>&1 ||
+if "$xbd" --meta "$dir/meta" --run-dir "$dir/$(printf '%070d' 0)" --key-file "$dir/key" export $claim --take-over >"$dir/out" 2>&1 ||
 	! grep -qF 'set a shorter run_dir' "$dir/out"; then
 	fail 'the path of a control socket may be too long'
 fi

@@ -245,21 +245,23 @@ static void test_replicas_are_in_store_order_if_there_is_no_choice(void **state)
 }
 
 /* The only other store of the class is on the host of the first copy. */
+/* Two of four copies on one host would be no majority. */
 static void test_a_move_to_the_class_keeps_the_hosts_apart(void **state)
 {
-	struct place_shard shard = {&volume, 0, 0, SHARD, 2, {0, 2}, .class = 1};
-	struct place_task t = {small, &shard, 4, 1, PLACE_APART, 80};
+	static const uint32_t host[] = {0, 0, 1, 2, 3, 3};
+	struct place_shard shard = {&volume, 0, 0, SHARD, 4, {0, 2, 3, 4}, .class = 1};
+	struct place_task t = {small, &shard, 6, 1, PLACE_APART, 80};
 	struct place_move move[PLACE_MOVES_MAX(1)];
 
-	for (uint32_t i = 0; i < 4; i++)
+	for (uint32_t i = 0; i < 6; i++)
 		small[i] = (struct place_store){
-			.weight = 1000, .used = SHARD, .host = i / 2, .class = i < 2 ? 1 : 2};
+			.weight = 1000, .used = SHARD, .host = host[i], .class = i < 4 ? 1 : 2};
 	assert_int_equal(place_plan_moves(&t, move), 0);
 	assert_int_equal(t.homeless, 1);
-	small[3].class = 1;
+	small[5].class = 1;
 	assert_int_equal(place_plan_moves(&t, move), 1);
 	assert_int_equal(move[0].why, PLACE_REASON_CLASS);
-	assert_int_equal(move[0].to, 3);
+	assert_int_equal(move[0].to, 5);
 }
 
 static void test_copies_that_are_too_close_are_parted(void **state)

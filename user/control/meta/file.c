@@ -2,7 +2,6 @@
 /* Metadata as files: DIR/cluster, DIR/node/NAME, DIR/volume/NAME. */
 #include "control/meta/file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -62,29 +61,6 @@ static void file_close(void *ctx)
 	json_decref(fm->locks);
 	close(fm->dir);
 	free(fm);
-}
-
-static int is_record(const struct dirent *e)
-{
-	return e->d_name[0] != '.';
-}
-
-int file_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
-{
-	struct file_meta *fm = ctx;
-	struct dirent **entry = NULL;
-	int n = scandirat(fm->dir, prefix, &entry, is_record, alphasort), err = 0;
-
-	if (n < 0 && errno != ENOENT)
-		return text_why(why, why_size, file_error(-errno), "cannot read %s/%s: %s",
-				fm->place, prefix, strerror(errno));
-	for (int i = 0; i < n; i++) {
-		if (json_array_append_new(names, json_string_nocheck(entry[i]->d_name)))
-			err = -ENOMEM;
-		free(entry[i]);
-	}
-	free(entry);
-	return err;
 }
 
 static int file_lock(void *ctx, const char *name, const char *text, char *why, size_t why_size)

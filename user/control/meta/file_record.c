@@ -10,6 +10,7 @@
  * rename and fsync of the directory; names that begin with a dot are not records. Writers hold a
  * lock on DIR; readers need none, since rename is atomic.
  */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
@@ -109,6 +110,29 @@ static const char *unpack_record(char *buf, size_t len, uint64_t *version)
 	memmove(buf, buf + n, body + 1);
 	*version = v;
 	return NULL;
+}
+
+static int is_record(const struct dirent *e)
+{
+	return e->d_name[0] != '.';
+}
+
+int file_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
+{
+	struct file_meta *fm = ctx;
+	struct dirent **entry = NULL;
+	int n = scandirat(fm->dir, prefix, &entry, is_record, alphasort), err = 0;
+
+	if (n < 0 && errno != ENOENT)
+		return text_why(why, why_size, file_error(-errno), "cannot read %s/%s: %s",
+				fm->place, prefix, strerror(errno));
+	for (int i = 0; i < n; i++) {
+		if (json_array_append_new(names, json_string_nocheck(entry[i]->d_name)))
+			err = -ENOMEM;
+		free(entry[i]);
+	}
+	free(entry);
+	return err;
 }
 
 int file_get(void *ctx, const char *key, char **text, uint64_t *version, char *why, size_t why_size)

@@ -23,6 +23,24 @@ struct xbd_book_head ledger_head(const struct ledger *l)
 	return head ? *head : (struct xbd_book_head){.magic = XBD_BOOK_HEAD_MAGIC};
 }
 
+const struct xbd_book_writers *ledger_get_writers(const struct ledger *l)
+{
+	static const struct xbd_book_writers none;
+	const uint8_t *head = l->block[XBD_BOOK_HEAD];
+
+	return head ? (const void *)(head + XBD_WRITERS_AT) : &none;
+}
+
+int ledger_write_head(struct ledger *l, const struct xbd_book_head *head,
+		      const struct xbd_book_writers *writers)
+{
+	uint8_t block[XBD_BLOCK_SIZE] = {0};
+
+	memcpy(block, head, sizeof(*head));
+	memcpy(block + XBD_WRITERS_AT, writers, sizeof(*writers));
+	return ledger_write(l, XBD_BOOK_HEAD, block, sizeof(block));
+}
+
 const struct xbd_book_base *ledger_live_base(const struct ledger *l)
 {
 	uint32_t no = ledger_head(l).base;

@@ -81,24 +81,6 @@ bool writers_apply(struct xbd_book_writers *w, const struct writers_news *news)
 	return memcmp(w, &before, sizeof(before));
 }
 
-const struct xbd_book_writers *ledger_get_writers(const struct ledger *l)
-{
-	static const struct xbd_book_writers none;
-	const uint8_t *head = l->block[XBD_BOOK_HEAD];
-
-	return head ? (const void *)(head + XBD_WRITERS_AT) : &none;
-}
-
-int ledger_write_head(struct ledger *l, const struct xbd_book_head *head,
-		      const struct xbd_book_writers *writers)
-{
-	uint8_t block[XBD_BLOCK_SIZE] = {0};
-
-	memcpy(block, head, sizeof(*head));
-	memcpy(block + XBD_WRITERS_AT, writers, sizeof(*writers));
-	return ledger_write(l, XBD_BOOK_HEAD, block, sizeof(block));
-}
-
 static int step_writers(struct ledger *l, struct ledger_change *c)
 {
 	struct xbd_book_writers writers = *ledger_get_writers(l);

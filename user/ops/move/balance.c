@@ -319,6 +319,16 @@ int balance_plan(struct balance *b, struct cluster *cl, const struct cluster_vie
 	return n ? cluster_fail(cl, n, "out of memory") : 0;
 }
 
+int balance_check_placed(const struct balance *b, struct cluster *cl)
+{
+	if (!b->stuck)
+		return 0;
+	return cluster_fail(cl, -ENOSPC,
+			    "no node can take %u replica%s that must be moved or added (see \"xbd "
+			    "status\"): add a node and run this command again",
+			    b->stuck, PLURAL(b->stuck));
+}
+
 int balance_fail_count(struct cluster *cl, const struct meta_volume *v, uint32_t index,
 		       uint32_t possible, uint32_t wanted)
 {

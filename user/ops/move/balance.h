@@ -37,6 +37,8 @@ int balance_check_targets(struct cluster *cl, struct cluster_view *w, const stru
 			  uint32_t count);
 int balance_fail_count(struct cluster *cl, const struct meta_volume *v, uint32_t index,
 		       uint32_t possible, uint32_t wanted);
+/* Fails if a replica has no target. */
+int balance_check_placed(const struct balance *b, struct cluster *cl);
 /* Fails if a volume was left out. */
 int balance_check(const struct balance *b, struct cluster *cl);
 /* A step of a drain that puts two replicas of a shard on one machine, or NULL. */

@@ -109,6 +109,7 @@ void co_verify_tick(struct co *co)
 				      .block = v->region[v->taken] * XBD_REGION_BLOCKS,
 				      .ver2 = v->cut,
 				      .commit = XBD_LIST_VERIFY};
+	XBD_ASSERT(sh->verify.slot);
 	co_query_send(sh, (uint8_t)first_bit(sh->verify.slot), &v->query, s);
 }
 

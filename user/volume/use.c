@@ -84,8 +84,8 @@ void volume_run_use(struct volume *vol)
 	if (u->has_client || u->is_ending || vol->cfg->receives ||
 	    !(vol->cfg->program || blk_count_clients(&vol->blk, 1)) || !co_is_serving(vol->co))
 		return;
-	/* The clients of the other user continue after a reader, so it closes nothing for them. */
-	if (GUARD(READER_LEAVES_USE, co_use_is_foreign(vol->co) && !blk_has_writer(&vol->blk)))
+	/* The clients of a silent host continue after a reader, so it closes nothing for them. */
+	if (GUARD(READER_LEAVES_USE, co_use_is_silent(vol->co) && !blk_has_writer(&vol->blk)))
 		return;
 	u->has_client = true;
 	if (co_use_is_own(vol->co))

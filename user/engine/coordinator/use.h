@@ -26,8 +26,8 @@ void co_use_take(struct co *co);
 void co_use_end(struct co *co, bool has_clients);
 /* Once it has served: has no other user left the volume unclosed? */
 bool co_use_is_own(const struct co *co);
-/* It is not, and that user is known. */
-bool co_use_is_foreign(const struct co *co);
+/* It is not, and that user is known, and has neither handed it over nor stopped. */
+bool co_use_is_silent(const struct co *co);
 /* The word that it reports now. phase: the least that it implies. */
 uint64_t co_use_word(const struct co *co, enum use_phase phase);
 /* The word after co_use_end() without clients; 0 = it has only done maintenance. */

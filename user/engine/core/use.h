@@ -12,7 +12,8 @@
 #include "base/crc32c.h"
 #include "proto/wire.h"
 
-enum use_phase { USE_OPEN, USE_LEFT, USE_CLOSED };
+/* SILENT: a later owner has found it open, and has ended without becoming its user. */
+enum use_phase { USE_OPEN, USE_LEFT, USE_CLOSED, USE_SILENT };
 
 #define USE_USER_BITS	  38
 #define USE_INSTANCE_BITS 14

@@ -30,9 +30,11 @@ bool co_use_is_own(const struct co *co)
 	       (u->user && u->user == use_user(u->before)) || !GUARD(ONLY_USER_CLOSES, true);
 }
 
-bool co_use_is_foreign(const struct co *co)
+bool co_use_is_silent(const struct co *co)
 {
-	return !co_use_is_own(co) && use_user(co->use.before);
+	const uint64_t before = co->use.before;
+
+	return !co_use_is_own(co) && use_user(before) && use_phase(before) != USE_LEFT;
 }
 
 uint64_t co_use_word(const struct co *co, enum use_phase phase)
@@ -47,7 +49,8 @@ uint64_t co_use_word(const struct co *co, enum use_phase phase)
 		return use_make(u->epoch, phase, u->user);
 	if (phase == USE_OPEN) /* a client may still come */
 		return use_make(u->epoch, USE_OPEN, 0);
-	return use_make(u->epoch, USE_LEFT, use_user(u->before));
+	phase = use_phase(u->before) == USE_LEFT ? USE_LEFT : USE_SILENT;
+	return use_make(u->epoch, phase, use_user(u->before));
 }
 
 uint64_t co_use_closing_word(const struct co *co)

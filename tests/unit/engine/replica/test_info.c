@@ -152,22 +152,17 @@ static void a_store_keeps_the_highest_use_of_its_volume(void **state)
 	assert_int_equal(use_load(rig_state(g)), closed);
 }
 
-static void a_release_without_a_use_closes_unless_it_ends_maintenance(void **state)
+/* An export of 0.1.6 sends one also when it parks its clients. */
+static void a_release_without_a_use_stores_no_close(void **state)
 {
 	struct rig *g = *state;
-	struct xbd_record *rec = &g->st->state[SHARD].rec;
+	struct xbd_send release = rig_ask(g, XBD_T_RELEASE, 5);
 
-	for (uint32_t epoch = 5; epoch <= 6; epoch++) {
-		struct xbd_send release;
-
-		rig_own(g, ALICE, epoch, true);
-		rec->epoch = epoch;
-		rec->idle_epoch = 6;
-		release = rig_ask(g, XBD_T_RELEASE, epoch);
-		rig_send(g, ALICE, &release);
-		fake_end_all(g->st);
-		assert_int_equal(use_load(rig_state(g)), use_make(5, USE_CLOSED, 0));
-	}
+	rig_own(g, ALICE, 5, true);
+	g->st->state[SHARD].rec.epoch = 5;
+	rig_send(g, ALICE, &release);
+	fake_end_all(g->st);
+	assert_int_equal(use_load(rig_state(g)), 0);
 }
 
 static void a_store_that_starts_again_is_no_longer_closed_to_a_new_owner(void **state)
@@ -343,9 +338,8 @@ int main(void)
 						rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(a_store_keeps_the_highest_use_of_its_volume,
 						rig_setup, rig_teardown),
-		cmocka_unit_test_setup_teardown(
-			a_release_without_a_use_closes_unless_it_ends_maintenance, rig_setup,
-			rig_teardown),
+		cmocka_unit_test_setup_teardown(a_release_without_a_use_stores_no_close, rig_setup,
+						rig_teardown),
 		cmocka_unit_test_setup_teardown(
 			a_store_that_starts_again_is_no_longer_closed_to_a_new_owner, rig_setup,
 			rig_teardown),

@@ -110,34 +110,21 @@ static bool is_eligible(const struct cluster_view *w, const char *class, size_t 
 	       class_admits(class, &w->nodes.node[i]);
 }
 
-/* False if one machine would get a majority. */
-static bool can_spread(const struct cluster_view *w, const char *class, uint32_t replicas)
-{
-	bool *allowed = calloc(w->nodes.n + 1, sizeof(*allowed));
-	uint32_t fitting;
-
-	XBD_ASSERT(allowed);
-	for (size_t i = 0; i < w->nodes.n; i++)
-		allowed[i] = is_eligible(w, class, i);
-	fitting = place_count_fitting(w->stores, (uint32_t)w->nodes.n, allowed, replicas);
-	free(allowed);
-	return fitting == replicas;
-}
-
 /* By number of replicas. class: "" = all nodes. */
 static json_t *list_usable(const struct cluster_view *w, const char *class,
 			   struct place_room *stores)
 {
+	bool *allowed = calloc(w->nodes.n + 1, sizeof(*allowed));
 	json_t *list = json_array();
 	uint32_t count = 0;
 
+	XBD_ASSERT(allowed);
 	for (size_t i = 0; i < w->nodes.n; i++) {
 		const struct node_live *live = &w->nodes.live[i];
 		uint64_t blocks = live->info.flags & XBD_INFO_NOSPACE ? 0 : live->free;
 
-		if (!is_eligible(w, class, i))
-			continue;
-		if (node_works(live))
+		allowed[i] = is_eligible(w, class, i);
+		if (allowed[i] && node_works(live))
 			stores[count++] =
 				(struct place_room){blocks, w->stores[i].host, w->stores[i].disk};
 	}
@@ -146,10 +133,12 @@ static json_t *list_usable(const struct cluster_view *w, const char *class,
 		bool needs_absent = n > count && 2 * count >= n;
 		uint64_t blocks = 0;
 
-		if (can_spread(w, class, n))
+		/* With fewer, one machine would get a majority. */
+		if (place_count_fitting(w->stores, (uint32_t)w->nodes.n, allowed, n) == n)
 			blocks = place_count_usable(stores, count, needs_absent ? count : n);
 		PACK_ITEM(list, "{s:i, s:I}", "replicas", (int)n, "free", BYTES(blocks));
 	}
+	free(allowed);
 	return list;
 }
 

@@ -58,8 +58,7 @@ int cmd_volume_move(struct cli *c)
 	res = volume_move(&p.r, c->line.arg[0], c->line.arg[1], c->line.arg[2], waits);
 	if (res > 0)
 		next = "; the move is recorded: the next export or the manager moves the data, or "
-		       "this "
-		       "command without --no-wait";
+		       "this command without --no-wait";
 	else if (p.r.count && !waits)
 		next = "; the move has started, run this command again to finish it";
 	return res < 0 ? cli_result(c, res) : print_result(c, p.r.count, next);

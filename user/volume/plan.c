@@ -19,6 +19,7 @@
 #include "control/query/receiving.h"
 #include "control/query/unlock.h"
 #include "control/query/read_hold.h"
+#include "sys/config/host_name.h"
 
 #define LEASE_WAIT_MS 1000u /* at most */
 #define OPEN_TRIES    3
@@ -169,18 +170,10 @@ static int find_renamed(const struct meta_volume *v, const struct xbd_conf *conf
 	return rank;
 }
 
-const char *volume_name_host(const struct xbd_conf *conf, char system[VOLUME_HOST_MAX])
-{
-	memset(system, 0, VOLUME_HOST_MAX);
-	(void)gethostname(system, VOLUME_HOST_MAX - 1);
-	system[strcspn(system, ".")] = 0;
-	return conf->export.host[0] ? conf->export.host : system;
-}
-
 int volume_find_standby_rank(const struct meta_volume *v, const struct xbd_conf *conf)
 {
-	char host[VOLUME_HOST_MAX];
-	int rank = meta_standby_find(&v->standbys, volume_name_host(conf, host));
+	char host[HOST_NAME_BYTES];
+	int rank = meta_standby_find(&v->standbys, host_name_find(conf, host));
 
 	return rank >= 0 ? rank : find_renamed(v, conf);
 }

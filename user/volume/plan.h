@@ -68,8 +68,4 @@ int volume_find_standby_rank(const struct meta_volume *v, const struct xbd_conf 
 /* How to open it: the plan and `conf` have to stay. */
 struct volume_config volume_plan_config(const struct volume_plan *p, const struct xbd_conf *conf);
 
-#define VOLUME_HOST_MAX 256u
-/* This host's name, as in lists of standbys. */
-const char *volume_name_host(const struct xbd_conf *conf, char system[VOLUME_HOST_MAX]);
-
 #endif

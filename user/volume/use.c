@@ -8,6 +8,7 @@
 #include "base/guard.h"
 #include "base/time.h"
 #include "engine/core/record.h"
+#include "sys/config/host_name.h"
 #include "volume/plan.h"
 #include "volume/private.h"
 
@@ -17,13 +18,13 @@
 void volume_init_use(struct volume *vol)
 {
 	const struct volume_config *cfg = vol->cfg;
-	char host[VOLUME_HOST_MAX];
+	char host[HOST_NAME_BYTES];
 
 	vol->use.has_client = false;
 	if (cfg->takes_use)
 		co_use_take(vol->co);
 	if (cfg->opener != OPEN_MAINTENANCE && !cfg->receives)
-		co_use_set_user(vol->co, use_make_user(volume_name_host(cfg->conf, host),
+		co_use_set_user(vol->co, use_make_user(host_name_find(cfg->conf, host),
 						       cfg->conf->run_dir, cfg->program));
 }
 

@@ -61,7 +61,7 @@ static int check_room(struct move *m, const struct meta_node *to, const struct x
 }
 
 /* A creation may have reserved the space since the plan. Redundancy comes before reservations. */
-static int check_plan(struct move *m, const struct meta_node *to)
+static int check_reservation(struct move *m, const struct meta_node *to)
 {
 	enum place_reason why = m->step.why;
 	uint64_t blocks = 0;
@@ -89,7 +89,7 @@ static int check_target(struct move *m)
 		err = GUARD(MOVE_TARGET_STORE, node_check_store(cl, to, &info));
 	m->r->blames_target = err;
 	if (err || !m->is_manual) /* the planner goes by real use */
-		return err ?: GUARD(PLAN_PROMISE, check_plan(m, to));
+		return err ?: GUARD(PLAN_PROMISE, check_reservation(m, to));
 	return node_check_size(cl, to->name, info.blocks, &m->op.v, "choose another node")
 		       ?: GUARD(MOVE_ROOM, check_room(m, to, &info));
 }

@@ -76,7 +76,7 @@ void node_update_offer(struct node_daemon *d)
 		__atomic_store_n(&o->head->is_paused, is_paused, __ATOMIC_RELAXED);
 	if (node_now(d) < o->limits_due_ns)
 		return;
-	/* The exports cannot read them: sysfs may wait for a hung disk. */
+	/* sysfs may wait for a hung disk, which here stops no other disk's volumes. */
 	l = io_disk_read_limits(d->disk);
 	o->limits_due_ns = node_now(d) + NS_S;
 	__atomic_store_n(&o->head->limits.bytes, l.bytes, __ATOMIC_RELAXED);

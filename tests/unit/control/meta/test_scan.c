@@ -16,6 +16,7 @@
 #include "control/meta/etcd_record.h"
 #include "control/meta/file.h"
 #include "control/meta/private.h"
+#include "key_version.h"
 
 #define TEMPLATE "/tmp/xbd-test-scan-XXXXXX"
 
@@ -47,19 +48,10 @@ int __wrap_file_get(void *ctx, const char *key, char **text, uint64_t *version, 
 	return __real_file_get(ctx, key, text, version, why, why_size);
 }
 
-static uint64_t version_of_key(const char *key)
-{
-	uint64_t version;
-	char *text;
-
-	assert_int_equal(meta_get_optional(writer, key, &text, &version), 0);
-	free(text);
-	return version;
-}
-
 static void put(const char *key)
 {
-	assert_int_equal(meta_put(writer, key, strdup("x"), &(uint64_t){version_of_key(key)}), 0);
+	assert_int_equal(meta_put(writer, key, strdup("x"), &(uint64_t){key_version(writer, key)}),
+			 0);
 }
 
 static int setup(void **state)
@@ -97,7 +89,7 @@ static void rename_once(void)
 {
 	before_read = NULL;
 	put("volume/a");
-	assert_int_equal(meta_delete(writer, "volume/z", version_of_key("volume/z")), 0);
+	assert_int_equal(meta_delete(writer, "volume/z", key_version(writer, "volume/z")), 0);
 }
 
 static void a_directory_lists_a_record_that_is_renamed_meanwhile(void **state)

@@ -20,6 +20,7 @@
 #include "control/meta/lock.h"
 #include "control/meta/write.h"
 #include "../../sys/io/stranger.h"
+#include "key_version.h"
 
 #define KILLED	 9
 #define TEMPLATE "/tmp/xbd-test-txn-XXXXXX"
@@ -57,19 +58,9 @@ static void reopen(void)
 			 0);
 }
 
-static uint64_t version_of(const char *key)
-{
-	uint64_t version;
-	char *text;
-
-	assert_int_equal(meta_get_optional(m, key, &text, &version), 0);
-	free(text);
-	return version;
-}
-
 static int put(const char *key, const char *text)
 {
-	return meta_put(m, key, strdup(text), &(uint64_t){version_of(key)});
+	return meta_put(m, key, strdup(text), &(uint64_t){key_version(m, key)});
 }
 
 static int setup(void **state)
@@ -115,7 +106,7 @@ static int change_three(bool announces)
 	int err;
 
 	meta_txn_begin(m, &t);
-	err = put("node/a", "2") ?: meta_delete(m, "node/b", version_of("node/b"));
+	err = put("node/a", "2") ?: meta_delete(m, "node/b", key_version(m, "node/b"));
 	err = err ?: put("node/c", "2");
 	return meta_txn_end(m, err ?: announces ? meta_intent_announce(m, &i) : 0);
 }
@@ -197,7 +188,8 @@ static void a_replay_spares_a_new_record_of_the_same_name(void **state)
 
 	crash_in("21-");
 	raw = (struct file_meta){.dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-	assert_int_equal(file_store(&raw, "node/b", "3", version_of("node/b"), &(bool){false}), 0);
+	assert_int_equal(file_store(&raw, "node/b", "3", key_version(m, "node/b"), &(bool){false}),
+			 0);
 	close(raw.dir);
 	reopen();
 	assert_string_equal(describe(), "23-");
@@ -243,7 +235,7 @@ static void one_conflict_stops_all_steps(void **state)
 
 static void a_new_record_does_not_pass_for_a_deleted_one(void **state)
 {
-	uint64_t read = version_of("node/a");
+	uint64_t read = key_version(m, "node/a");
 
 	assert_int_equal(meta_delete(m, "node/a", read), 0);
 	assert_int_equal(put("node/a", "2"), 0);

@@ -4,14 +4,54 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
 #include "control/meta/file_lock.h"
+
+static gid_t find_daemons_group(void)
+{
+	struct passwd entry, *daemons = NULL;
+	char texts[4096];
+
+	(void)getpwnam_r("xbd", &entry, texts, sizeof(texts), &daemons);
+	return daemons ? daemons->pw_gid : (gid_t)-1;
+}
+
+/*
+ * Any user who can open the directory can read the records, and defer a deletion with a lock.
+ * A directory that exists keeps its access.
+ */
+static int make_private_dir(const char *place)
+{
+	char path[CONF_PATH_MAX];
+	struct stat made;
+	int fd, err;
+
+	snprintf(path, sizeof(path), "%s", place);
+	for (size_t n = strlen(path); n > 1 && path[n - 1] == '/'; n--)
+		path[n - 1] = 0;
+	err = path_make_dir_of(path);
+	if (err || !stat(path, &made))
+		return err;
+	if (mkdir(path, 0750))
+		return errno == EEXIST ? 0 : -errno;
+	fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	if (!geteuid()) /* fails where root is squashed; the daemons then name the cause */
+		(void)!fchown(fd, (uid_t)-1, find_daemons_group());
+	if (!fstat(fd, &made)) /* whatever the umask */
+		(void)fchmod(fd, (made.st_mode & 07777) | 0750);
+	close(fd);
+	return 0;
+}
 
 static int file_open(void **ctx, const char *place, const struct meta_options *o, char *why,
 		     size_t why_size)
@@ -28,7 +68,7 @@ static int file_open(void **ctx, const char *place, const struct meta_options *o
 		return -ENOMEM;
 	snprintf(fm->place, sizeof(fm->place), "%s", place);
 	fm->this_place = o->this_place;
-	err = create ? path_make_dir(place) : 0;
+	err = create ? make_private_dir(place) : 0;
 	if (err) {
 		errno = -err;
 		goto fail;
@@ -47,8 +87,9 @@ static int file_open(void **ctx, const char *place, const struct meta_options *o
 	return 0;
 fail:
 	free(fm);
-	return text_why(why, why_size, file_error(-errno), "cannot %s metadata directory %s: %s",
-			create ? "create or open" : "open", place, strerror(errno));
+	return text_why(why, why_size, file_error(-errno), "cannot %s metadata directory %s: %s%s",
+			create ? "create or open" : "open", place, strerror(errno),
+			errno == EACCES && !create ? ": use sudo, or a user in its group" : "");
 }
 
 static void file_close(void *ctx)

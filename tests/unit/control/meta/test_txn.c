@@ -2,6 +2,7 @@
 /* Transactions in a metadata directory, with a crash or an I/O error at each point. */
 #include <fcntl.h>
 #include <ftw.h>
+#include <pwd.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -23,6 +24,7 @@
 #include "key_version.h"
 
 #define KILLED	 9
+#define DAEMONS	 999
 #define TEMPLATE "/tmp/xbd-test-txn-XXXXXX"
 
 static char dir[sizeof(TEMPLATE)];
@@ -39,6 +41,14 @@ int fsync(int fd)
 		_exit(KILLED);
 	errno = EIO;
 	return -1;
+}
+
+/* Replaces libc's. */
+int getpwnam_r(const char *name, struct passwd *entry, char *, size_t, struct passwd **found)
+{
+	*entry = (struct passwd){.pw_uid = DAEMONS, .pw_gid = DAEMONS};
+	*found = strcmp(name, "xbd") ? NULL : entry;
+	return 0;
 }
 
 static const char *path_of(const char *name)
@@ -283,6 +293,28 @@ static void locks_of_a_stranger_stop_no_writer(void **state)
 	stranger_end(on_file);
 }
 
+static struct stat create_at(const char *name, mode_t mask)
+{
+	const struct meta_options o = {.create = true};
+	mode_t before = umask(mask);
+	struct meta *other;
+	struct stat st;
+
+	assert_int_equal(meta_open_with(&other, path_of(name), &o, NULL, 0), 0);
+	umask(before);
+	meta_close(other);
+	assert_int_equal(stat(path_of(name), &st), 0);
+	return st;
+}
+
+static void a_new_directory_is_open_only_to_the_daemons(void **state)
+{
+	assert_int_equal(create_at("/a/meta", 0).st_mode, S_IFDIR | 0750);
+	assert_int_equal(create_at("/b/meta/", 077).st_mode, S_IFDIR | 0750);
+	assert_int_equal(create_at("/c", 022).st_gid, geteuid() ? getegid() : DAEMONS);
+	assert_int_equal(create_at("/b", 022).st_mode, S_IFDIR | 0755); /* it exists */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -295,6 +327,7 @@ int main(void)
 		TEST(a_check_does_not_wait_for_a_writer),
 		TEST(an_announced_transaction_is_torn_only_with_its_intent),
 		TEST(locks_of_a_stranger_stop_no_writer),
+		TEST(a_new_directory_is_open_only_to_the_daemons),
 		TEST(one_conflict_stops_all_steps),
 		TEST(a_new_record_does_not_pass_for_a_deleted_one),
 		TEST(a_lock_in_a_replaced_directory_allows_nothing),

@@ -15,6 +15,7 @@ fail() {
 	exit 1
 }
 mount -t tmpfs -o mode=755 tmpfs /run
+mount -t tmpfs -o mode=755 tmpfs /var/lib
 mkdir /run/{bin,disks,udev,xbd}
 for file in passwd group; do grep '^root:' /etc/$file >/run/$file; done
 echo xbd:x:999:999::/:/bin/false >>/run/passwd
@@ -70,6 +71,21 @@ rule_matches() {
 printf XBS1next | dd of=/run/disks/store conv=notrunc status=none
 rule_matches /run/disks/store || fail "the rule misses the store"
 ! rule_matches /run/disks/empty || fail "the rule gives away a disk without a store"
+
+# access_after UNIT GROUP MODE: of a metadata directory that had this group and mode.
+access_after() {
+	install -d -g "$2" -m "$3" /var/lib/xbd/meta
+	prepare "$1" >/dev/null
+	rm "/run/xbd-root/$1.pause"
+	stat -L -c %g:%a /var/lib/xbd/meta
+}
+for unit in xbd-volumes.service xbd-export@v.service; do
+	[ "$(access_after $unit 0 755)" = 999:750 ] || fail "$unit leaves the metadata open to all users"
+done
+[ "$(access_after xbd-volumes.service 5 775)" = 5:775 ] || fail "the operator's choice of access is undone"
+rmdir /var/lib/xbd/meta
+ln -s /run/disks /var/lib/xbd/meta
+[ "$(access_after xbd-volumes.service 0 755)" = 0:755 ] || fail "root has followed a link to the metadata"
 
 # pauses UNIT COMMAND: of five restarts, each of which COMMAND follows.
 pauses() {

@@ -23,6 +23,15 @@ uint32_t place_list_others(const struct place_shard *s, uint32_t copy, uint32_t 
 	return n;
 }
 
+uint8_t place_find_complete(const struct place_store *stores, const struct place_shard *s)
+{
+	uint8_t up = 0;
+
+	for (uint32_t k = 0; k < s->copies; k++)
+		up |= (uint8_t)((stores[s->store[k]].state == PLACE_UP) << k);
+	return up & (uint8_t)~(s->lacking | s->adding);
+}
+
 uint32_t place_list_voters(const struct place_shard *s, uint32_t copy, uint32_t *others)
 {
 	uint32_t n = place_list_others(s, copy, others);

@@ -22,6 +22,8 @@ uint64_t place_count_stalls(const struct place_task *t, const struct place_shard
 			    uint32_t store);
 /* The other copies of a shard. Returns how many. */
 uint32_t place_list_others(const struct place_shard *s, uint32_t copy, uint32_t *others);
+/* The copies that respond and lack nothing, a bit each. */
+uint8_t place_find_complete(const struct place_store *stores, const struct place_shard *s);
 /* The votes beside that of a copy that takes the place of `copy`: only a pair's witness has one. */
 uint32_t place_list_voters(const struct place_shard *s, uint32_t copy, uint32_t *others);
 /*

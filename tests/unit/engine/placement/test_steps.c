@@ -131,6 +131,77 @@ static void a_failed_disk_is_replaced_without_the_wait(void **state)
 	assert_int_equal(store[1].state, PLACE_ABSENT);
 }
 
+static bool has_majority(void)
+{
+	uint32_t held[STORES] = {0};
+
+	for (uint32_t k = 0; k < shard->copies; k++)
+		if (++held[store[shard->store[k]].host] > 1 &&
+		    held[store[shard->store[k]].host] > shard->copies / 2)
+			return true;
+	return false;
+}
+
+static void reduce_without_majority(void)
+{
+	for (unsigned n = 0; shard->copies > shard->wanted; n++) {
+		assert_true(n < STORES);
+		assert_int_equal(plan_shards(1, 0), 1);
+		if (steps[0].why == PLACE_REASON_DROP)
+			shard->store[steps[0].copy] = shard->store[--shard->copies];
+		else
+			shard->store[steps[0].copy] = steps[0].to;
+		assert_false(has_majority());
+	}
+}
+
+/* Every layout on three or more machines, with each store in turn as the one that should leave. */
+static void no_drop_leaves_a_majority_on_a_machine(void **state)
+{
+	for (uint32_t n = 0; n < 1024 * STORES * 3; n++) {
+		uint32_t hosts = 0, worst = n / 1024 % STORES, flaw = n / 1024 / STORES;
+
+		setup(state);
+		for (uint32_t i = 0; i < STORES; i++) {
+			store[i].host = n >> 2 * i & 3;
+			hosts |= 1u << store[i].host;
+		}
+		store[worst].filled = flaw == 0 ? 50 : 0;
+		store[worst].state = flaw == 1 && worst < 3 ? PLACE_ABSENT : PLACE_UP;
+		store[worst].closed = flaw == 2 && worst < 3;
+		for (uint32_t copies = 3; copies <= STORES; copies++)
+			for (uint32_t wanted = 1; wanted < copies; wanted++) {
+				*shard = (struct place_shard){shard->volume,   0,     0, 10, copies,
+							      {0, 1, 2, 3, 4}, wanted};
+				if (__builtin_popcount(hosts) >= 3 && !has_majority())
+					reduce_without_majority();
+			}
+	}
+}
+
+static void a_pair_keeps_no_replica_beside_its_witness(void **state)
+{
+	shard->wanted = 2;
+	shard->has_witness = true;
+	shard->witness = 4;
+	for (store[4].host = 0; store[4].host < 3; store[4].host++) {
+		expect_step(0, PLACE_REASON_DROP);
+		assert_int_equal(steps[0].copy, store[4].host);
+	}
+}
+
+/* Else the drops would wait forever. */
+static void a_replica_that_is_gone_leaves_if_no_store_can_replace_it(void **state)
+{
+	*shard = (struct place_shard){shard->volume, 0, 0, 10, 4, {0, 1, 2, 3}, 2};
+	store[1].host = 0;
+	store[3].state = PLACE_OUT;
+	expect_step(0, PLACE_REASON_REPLACE);
+	store[4].closed = true;
+	expect_step(0, PLACE_REASON_DROP);
+	assert_int_equal(steps[0].copy, 3);
+}
+
 #define TEST(name) cmocka_unit_test_setup(name, setup)
 
 int main(void)
@@ -145,6 +216,9 @@ int main(void)
 		TEST(a_shard_has_one_step_at_a_time),
 		TEST(an_owner_repairs_its_own_witness),
 		TEST(a_failed_disk_is_replaced_without_the_wait),
+		TEST(no_drop_leaves_a_majority_on_a_machine),
+		TEST(a_pair_keeps_no_replica_beside_its_witness),
+		TEST(a_replica_that_is_gone_leaves_if_no_store_can_replace_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -62,18 +62,18 @@ static uint32_t count_listed(const char *list)
 	return n;
 }
 
-/* A new cluster may have no classes yet, and that must not stop a restore. */
-static void choose_class(struct cluster *cl, const struct nodes *nodes, struct restore *r)
+static int choose_class(struct cluster *cl, const struct nodes *nodes, struct restore *r)
 {
 	if (r->request.class || r->request.nodes || !*r->file->class)
-		return;
+		return 0;
+	r->request.class = r->file->class;
 	if (count_nodes(nodes, r->file->class))
-		r->request.class = r->file->class;
-	else
-		cluster_note(cl,
-			     "volume %s had the class %s, which no node here has: see \"xbd volume "
-			     "set --help\" to give it one later",
-			     r->request.name, r->file->class);
+		return 0;
+	return cluster_fail(cl, -ENOSPC,
+			    "volume %s had the class %s, but no node of that class can take it: "
+			    "run \"xbd node set NODE --class %s\", or give another --class, or "
+			    "--class none",
+			    r->request.name, r->file->class, r->file->class);
 }
 
 /* The options for the quorum depend on each other: all are inherited, or none. */
@@ -94,13 +94,12 @@ static int plan_placement(struct cluster *cl, struct restore *r)
 	char class[XBD_NAME_MAX + 1];
 	AUTO(nodes) nodes = {0};
 	uint32_t usable, replicas;
-	int err = nodes_load(cl, &nodes);
+	int err = nodes_load(cl, &nodes) ?: choose_class(cl, &nodes, r);
 
 	if (err)
 		return err;
 	q->thin |= r->file->is_thin;
 	q->shard_size = r->file->shard_size;
-	choose_class(cl, &nodes, r);
 	class_copy(class, q->class ?: "");
 	usable = q->nodes ? count_listed(q->nodes) : count_nodes(&nodes, class);
 	choose_replicas(r);

@@ -22,6 +22,7 @@
 #define SUCCESSOR_MS  3000u /* until the next standby has taken a volume that was closed */
 #define OWNER_POLL_MS 1000  /* at most */
 #define CLOCKS_MS     20    /* rounding and drift between two clocks */
+#define OPENINGS      4	    /* that may lose the volume to another host */
 #define START_MS      30000 /* until a volume that is opened without clients serves */
 
 bool owner_is_remote(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
@@ -261,7 +262,16 @@ static int declare_lost(struct owner *o, const struct copies *c, struct opening 
 	return commit_generation(o->cl, c->v, gen);
 }
 
-static int start_child(struct owner *o, const struct meta_volume *v)
+static uint64_t sum_epochs(const struct copies *c)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < c->v->nshards; i++)
+		sum += copies_epoch(c, i);
+	return sum;
+}
+
+static int start_child(struct owner *o, const struct meta_volume *v, uint64_t *epochs)
 {
 	size_t size = sizeof(struct opening) + v->nshards * sizeof(struct opening_shard);
 	struct opening *arg = calloc(1, size);
@@ -281,6 +291,7 @@ static int start_child(struct owner *o, const struct meta_volume *v)
 		err = 0;
 	for (uint32_t i = 0; !err && i < v->nshards; i++)
 		arg->shard[i].after = copies_epoch(&copies, i);
+	*epochs = err ? 0 : sum_epochs(&copies);
 	if (!err && o->lost)
 		err = declare_lost(o, &copies, arg);
 	err = err ?: record_silent_owner(o, &copies);
@@ -289,11 +300,20 @@ static int start_child(struct owner *o, const struct meta_volume *v)
 	return err;
 }
 
-static int open_without_clients(struct owner *o, const struct meta_volume *v)
+static bool was_opened_since(struct owner *o, const struct meta_volume *v, uint64_t epochs)
+{
+	AUTO(copies) c = {0};
+
+	return !copies_ask(&c, o->cl, o->nodes, v) && sum_epochs(&c) > epochs;
+}
+
+/* *has_yielded: it has failed, but another host may own the volume now, or have closed it again. */
+static int open_without_clients(struct owner *o, const struct meta_volume *v, bool *has_yielded)
 {
 	struct deadline d = {START_MS};
 	bool serves = false;
-	int err = start_child(o, v);
+	uint64_t epochs = 0;
+	int err = start_child(o, v, &epochs);
 
 	while (!err && !serves && !(err = cluster_wait(o->cl, &d))) {
 		struct daemon_status *status;
@@ -307,6 +327,7 @@ static int open_without_clients(struct owner *o, const struct meta_volume *v)
 				v->name);
 		status_free(status);
 	}
+	*has_yielded = err == -EIO && epochs && !o->lost && was_opened_since(o, v, epochs);
 	if (err == -ETIMEDOUT || err == -EIO) /* the cause may be a wrong record */
 		err = volume_check_record(o->cl, o->nodes, v->name) ?: err;
 	if (err == -ETIMEDOUT)
@@ -326,7 +347,7 @@ static bool replies_remotely(struct owner *o, const struct meta_volume *v)
 	       !meta_relay_ask(o->cl->meta, v->name, probe, PROBE_MS, &reply);
 }
 
-int owner_reach(struct owner *o, const struct meta_volume *v)
+static int reach_once(struct owner *o, const struct meta_volume *v, bool *has_yielded)
 {
 	struct daemon_status *status;
 	int err;
@@ -336,11 +357,22 @@ int owner_reach(struct owner *o, const struct meta_volume *v)
 	if (!err && !status) {
 		child_stop(o->cl, &o->maintenance); /* it was fenced */
 		o->remote = replies_remotely(o, v);
-		err = o->remote ? 0 : open_without_clients(o, v);
+		err = o->remote ? 0 : open_without_clients(o, v, has_yielded);
 	}
 	status_free(status);
 	o->remote |= err == -EBUSY && owner_is_remote(o->cl, o->nodes, v);
 	return o->remote ? 0 : err;
+}
+
+int owner_reach(struct owner *o, const struct meta_volume *v)
+{
+	for (unsigned n = 1;; n++) {
+		bool has_yielded = false;
+		int err = reach_once(o, v, &has_yielded);
+
+		if (!GUARD(OPENING_FOLLOWS_CLIENT, has_yielded) || n == OPENINGS)
+			return err;
+	}
 }
 
 /* A standby may be about to take it, or have its promise and no lease yet. */

@@ -53,6 +53,12 @@ static int change_maintenance(struct cli *c, struct maintenance m)
 	else if (!err)
 		print_result(&m, begun);
 	fflush(stdout);
+	if (!err && m.follows_crash && !m.force)
+		err = cli_error(
+			c, -ERR_UNSAFE,
+			"the machine may have the only copy of the last writes, because "
+			"other nodes have crashed or lost power: open each of these volumes "
+			"once while all nodes run, by a read or a snapshot, or use --force");
 	if (!err && !spared && !m.force)
 		err = cli_error(c, -ERR_UNSAFE,
 				"the machine is needed: wait until \"xbd status\" shows the other "

@@ -25,6 +25,8 @@ REPLACE(void, node_administer, void *ctx, const struct xbd_hdr *request, struct 
 	REAL(node_administer)(ctx, request, info);
 	if (lacks("revisions"))
 		info->flags &= ~XBD_INFO_REVISES;
+	if (lacks("crashes"))
+		info->flags &= ~XBD_INFO_CRASHED;
 }
 
 REPLACE(void, replica_send, struct replica *r, uint32_t peer, const struct xbd_send *s)
@@ -34,6 +36,15 @@ REPLACE(void, replica_send, struct replica *r, uint32_t peer, const struct xbd_s
 	if (s->type == XBD_T_PROMISED && lacks("features")) {
 		old = *s;
 		old.ver2 &= ~(uint64_t)XBD_PROMISED_FEATURES;
+		s = &old;
+	}
+	if (lacks("crashes")) {
+		old = *s;
+		if (s->type == XBD_T_PROMISED)
+			old.ver2 &=
+				~(uint64_t)(XBD_PROMISED_CRASHED | XBD_LEVEL << XBD_LEVEL_SHIFT);
+		if (s->type == XBD_T_STATE_R)
+			old.count = 0;
 		s = &old;
 	}
 	REAL(replica_send)(r, peer, s);

@@ -31,6 +31,7 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 		.name = info->store,
 		.promised = info->promised,
 		.quiet_ms = info->quiet_ms,
+		.boot = (uint32_t)info->boot,
 		.synced = XBD_VER_EPOCH(call->ver2),
 		.commit = call->commit,
 	};
@@ -40,6 +41,7 @@ static void take_state(struct copies *c, uint32_t shard, const struct wire_call 
 {
 	const struct xbd_record *rec = &call->state.rec;
 	struct copy *copy = &c->of[shard][call->tag.slot];
+	const uint32_t accepted_in = crash_find_accepting_start(&call->state);
 	struct xbd_record listed;
 
 	if (!rec->n) { /* lost with the shard page */
@@ -55,6 +57,8 @@ static void take_state(struct copies *c, uint32_t shard, const struct wire_call 
 	copy->has_record = true;
 	copy->ballot = rec->bal;
 	copy->away = crash_get_away(call->state.seen);
+	copy->is_old_restarted = !call->count && accepted_in && accepted_in < copy->boot;
+	copy->has_crashed |= copy->is_old_restarted;
 	if (!c->record[shard].n || rec_is_newer(rec, &c->record[shard]))
 		c->record[shard] = *rec;
 }
@@ -210,6 +214,16 @@ int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 	       const struct meta_volume *v)
 {
 	return copies_ask_all(c, cl, nodes, v, 1);
+}
+
+int copies_ask_records(struct copies *c, struct cluster *cl, const struct nodes *nodes)
+{
+	struct ask a = {.cl = cl, .timeout_ms = ASK_TIMEOUT_MS, .take = take_reply};
+
+	FOR_ALL_SLOTS (c->v, i, k)
+		if (c->of[i][k].held)
+			add_call(&a, nodes, (struct call_tag){c, i, k}, XBD_T_STATE);
+	return ask_finish(&a);
 }
 
 int64_t copies_used(const struct copies *c, uint32_t shard)

@@ -26,7 +26,8 @@ struct copy {
 	bool counted;	 /* its node says `used` and `damaged` */
 	bool damaged;
 	bool wants_comparison; /* XBD_INFO_COMPARE */
-	bool has_crashed;      /* XBD_INFO_CRASHED */
+	bool has_crashed;      /* XBD_INFO_CRASHED, or the next */
+	bool is_old_restarted; /* with has_record: 0.1.6, for which any restart is a crash */
 	bool holds_space;      /* XBD_INFO_HOLDS_SPACE */
 	uint8_t away;	       /* with has_record: crash_get_away() ... */
 	uint32_t ballot;       /* ... and the record to which it belongs */
@@ -34,6 +35,7 @@ struct copy {
 	uint32_t used;	       /* blocks with data */
 	struct xbd_uuid name;  /* by which membership records know the store that answered */
 	uint32_t promised, quiet_ms;
+	uint32_t boot;	 /* start counter */
 	uint32_t synced; /* epoch */
 	uint64_t commit; /* up to this version it has everything */
 
@@ -67,6 +69,8 @@ int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 /* The same for n volumes, in far fewer round trips. */
 int copies_ask_all(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 		   const struct meta_volume *v, size_t n);
+/* After copies_ask: reads the record also of shards that lack no replica. */
+int copies_ask_records(struct copies *c, struct cluster *cl, const struct nodes *nodes);
 /* Blocks with data in the fullest copy of a shard, or in all shards; -1 = no node says. */
 int64_t copies_used(const struct copies *c, uint32_t shard);
 int64_t copies_used_in_all(const struct copies *c);

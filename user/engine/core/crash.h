@@ -46,6 +46,15 @@ static inline void crash_set_notes(struct xbd_seen *seen, unsigned notes)
 		seen[i].boot = notes;
 }
 
+/* The start in which the store accepted its record; 0 = none. */
+static inline uint32_t crash_find_accepting_start(const struct xbd_state *state)
+{
+	for (const struct xbd_seen *s = state->seen; s < state->seen + XBD_PEERS_SEEN; s++)
+		if (s->uuid8 && !memcmp(&s->uuid8, &state->store, sizeof(s->uuid8)))
+			return XBD_BOOT_COUNT(s->boot);
+	return 0;
+}
+
 /* Sets of slots. */
 struct crash_facts {
 	uint8_t absent;	 /* no reply tells what they hold */

@@ -4,20 +4,11 @@
 #include "engine/core/crash.h"
 #include "engine/core/torn.h"
 
-/* The start in which the store accepted its record; 0 = none. */
-static uint32_t find_accepting_start(const struct xbd_state *state)
-{
-	for (const struct xbd_seen *s = state->seen; s < state->seen + XBD_PEERS_SEEN; s++)
-		if (s->uuid8 && !memcmp(&s->uuid8, &state->store, sizeof(s->uuid8)))
-			return XBD_BOOT_COUNT(s->boot);
-	return 0;
-}
-
 /* A store may be synced in an epoch, and acknowledge its writes, before it has its record. */
 bool replica_was_open(const struct xbd_state *state)
 {
 	return state->synced > state->rec.bal || torn_find(state, state->synced).version ||
-	       (find_accepting_start(state) &&
+	       (crash_find_accepting_start(state) &&
 		!(crash_get_notes(state->seen) & CRASH_RELEASED && XBD_RULE(W10_RELEASED)));
 }
 
@@ -25,7 +16,7 @@ bool replica_was_open(const struct xbd_state *state)
 void replica_note_release(const struct replica_shard *sh, struct xbd_state *state)
 {
 	if (sh->closed && state->rec.bal == state->prom && state->prom > sh->promised_before &&
-	    find_accepting_start(state))
+	    crash_find_accepting_start(state))
 		crash_set_notes(state->seen, crash_get_notes(state->seen) | CRASH_RELEASED);
 }
 
@@ -33,7 +24,7 @@ bool replica_has_crashed(const struct replica *r, const struct replica_shard *sh
 {
 	const struct xbd_state *state = sh && sh->was_open ? replica_get_state(r, sh->id) : NULL;
 
-	return state && find_accepting_start(state) < r->info.crash_boot && !r->cfg.witness;
+	return state && crash_find_accepting_start(state) < r->info.crash_boot && !r->cfg.witness;
 }
 
 /* The start counter keeps a replayed request from ending the wait after a later crash. */

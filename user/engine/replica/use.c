@@ -50,6 +50,7 @@ void replica_send_state(struct replica *r, const struct replica_shard *sh, uint3
 	}
 	s.status = XBD_S_OK;
 	s.block = sh->id;
+	s.count = XBD_LEVEL;
 	s.body = &state;
 	s.body_len = sizeof(state);
 	replica_send(r, peer, &s);

@@ -54,7 +54,7 @@ static int hold_lock(struct upgrade *u)
 static void check_spare(struct site *s, struct upgrade *u, const char *host)
 {
 	const json_t *record = roster_find(s->roster, "name", host);
-	struct maintenance m = {.force = true, .dry_run = true};
+	struct maintenance m = {.force = true, .dry_run = true, .is_restart = true};
 	AUTO(nodes) nodes = {0};
 	int err = nodes_load(u->cl, &nodes);
 

@@ -6,6 +6,7 @@
 
 #include "control/commit/commit.h"
 #include "control/meta/etcd_members.h"
+#include "control/query/awaited.h"
 #include "control/query/bases.h"
 #include "control/query/view.h"
 #include "engine/core/record.h"
@@ -93,27 +94,62 @@ static bool would_stop(struct cluster *cl, const struct cluster_view *w, const s
 	return stops;
 }
 
+/* 1 = an opening would wait for a node of the machine, as others have crashed; 0, or an error. */
+static int would_wait(struct cluster *cl, const struct cluster_view *w, const struct meta_volume *v,
+		      uint32_t host)
+{
+	AUTO(copies) c = {0};
+	int res = 0;
+
+	for (uint32_t i = 0; !res && i < v->nshards; i++) {
+		uint8_t away, going;
+
+		find_slots(w, v, i, host, &away, &going);
+		if (!going)
+			continue;
+		if (!c.of && (res = copies_ask(&c, cl, &w->nodes, v)
+					    ?: copies_ask_records(&c, cl, &w->nodes)))
+			break;
+		FOR_BITS (k, away | going)
+			c.of[i][k] = (struct copy){0};
+		res = awaited_find_slots(&c, i) != 0;
+	}
+	return res;
+}
+
 /* Clones also stop with the last replica of a base, and then so does the volume of that base. */
 static int list_stopped(struct cluster *cl, const struct cluster_view *w, uint32_t host,
-			json_t *list, json_t *lagging)
+			struct maintenance *m)
 {
 	struct nodes left = {w->nodes.node, w->nodes.n, calloc(w->nodes.n, sizeof(*left.live))};
 	AUTO(bases) bases = {cl, &left};
+	json_t *list = m->stopped;
 	size_t clones;
-	int err;
+	int err = 0;
 
 	if (!left.live)
 		return cluster_fail_memory(cl);
 	for (size_t i = 0; i < left.n; i++)
 		left.live[i].answers = node_works(&w->nodes.live[i]) && !is_away(w, i) &&
 				       w->stores[i].host != host;
-	for (size_t i = 0; i < w->nvolumes; i++)
-		if (would_stop(cl, w, &w->copies[i], host, lagging))
+	for (size_t i = 0; !err && i < w->nvolumes; i++) {
+		int res = would_stop(cl, w, &w->copies[i], host, m->lagging);
+
+		if (!res && !m->is_restart) {
+			res = GUARD(MAINTENANCE_SPARES_OPENINGS,
+				    would_wait(cl, w, &w->volumes[i], host));
+			m->follows_crash |= res > 0;
+		}
+		if (res < 0)
+			err = res;
+		else if (res)
 			json_array_append_new(list, json_string(w->volumes[i].name));
 		else if (meta_is_clone(&w->volumes[i]))
 			(void)bases_add(&bases, &w->volumes[i], NULL);
-	clones = json_array_size(list) ? bases.n : 0;
-	err = clones ? bases_resolve(&bases, w->volumes, w->nvolumes) : 0;
+	}
+	clones = !err && json_array_size(list) ? bases.n : 0;
+	if (clones)
+		err = bases_resolve(&bases, w->volumes, w->nvolumes);
 	for (size_t i = 0; !err && i < clones; i++)
 		if (bases_judge(bases.at[i]) == SNAPSHOT_UNAVAILABLE)
 			json_array_append_new(list, json_string(bases.at[i]->v->name));
@@ -175,8 +211,7 @@ static int change_machine(struct cluster *cl, const struct cluster_view *w, stru
 				    m->node);
 	host = w->stores[named - w->nodes.node].host;
 	if (!m->end)
-		err = list_stopped(cl, w, host, m->stopped, m->lagging)
-			      ?: check_etcd(cl, w, host, m);
+		err = list_stopped(cl, w, host, m) ?: check_etcd(cl, w, host, m);
 	records = !m->dry_run && (m->force || (!json_array_size(m->stopped) && !m->ends_quorum));
 	for (size_t i = 0; i < w->nodes.n && !err; i++) {
 		if (w->stores[i].host != host)

@@ -56,12 +56,14 @@ int backup_restore(struct cluster *cl, const char *path, bool force, struct meta
 struct maintenance {
 	const char *node; /* stands for all nodes of its machine */
 	bool end, force, dry_run;
+	bool is_restart; /* the nodes return at once, so an opening may wait for them */
 	/* Results: new arrays of names, also after an error. */
-	json_t *nodes;	  /* of the machine */
-	json_t *stopped;  /* volumes that cannot be served without them */
-	json_t *lagging;  /* volumes of the machine that have a replica to resync */
-	json_t *members;  /* of etcd, on the machine */
-	bool ends_quorum; /* of etcd */
+	json_t *nodes;	    /* of the machine */
+	json_t *stopped;    /* volumes that cannot be served without them */
+	json_t *lagging;    /* volumes of the machine that have a replica to resync */
+	json_t *members;    /* of etcd, on the machine */
+	bool ends_quorum;   /* of etcd */
+	bool follows_crash; /* a stopped volume was not opened since a crash of other nodes */
 };
 
 /* Changes nothing if a volume or etcd would stop, unless forced; that is no error. */

@@ -136,13 +136,14 @@ enum xbd_type : __u8 {
 #define XBD_PONG_THIRDS	 1u /* the sender takes and sends fragments of XBD_FRAG_THIRD bytes */
 
 /* `commit` of WANT and WANTED. */
-#define XBD_WANT_HANDOVER 1u  /* close the volume; without a flag the owner only wakes */
-#define XBD_WANT_ABLE	  2u  /* ... if the owner cannot serve it, or has had no clients */
-#define XBD_WANT_CHECKED  4u  /* the stores report no write after those of the waiting clients */
-#define XBD_WANT_UNUSED	  8u  /* alone: no client waits; close the volume if none is connected */
-#define XBD_WANT_VACATE	  16u /* alone: likewise, for a command; only a standby obeys */
-#define XBD_WANT_WRITER	  32u /* a client waits that has written: delay the first write here */
-#define XBD_WANT_READER	  64u /* none does: the clients were only connected beside such a one */
+#define XBD_WANT_HANDOVER 1u   /* close the volume; without a flag the owner only wakes */
+#define XBD_WANT_ABLE	  2u   /* ... if the owner cannot serve it, or has had no clients */
+#define XBD_WANT_CHECKED  4u   /* the stores report no write after those of the waiting clients */
+#define XBD_WANT_UNUSED	  8u   /* alone: no client waits; close the volume if none is connected */
+#define XBD_WANT_VACATE	  16u  /* alone: likewise, for a command; only a standby obeys */
+#define XBD_WANT_WRITER	  32u  /* a client waits that has written: delay the first write here */
+#define XBD_WANT_READER	  64u  /* none does: the clients were only connected beside such a one */
+#define XBD_WANT_DONE	  128u /* alone: the last client of the user in ver2 has left */
 
 /* `commit` of a WRITE with ZERO: the store writes blocks of zeroes, as if they had been sent. */
 #define XBD_WRITE_ALLOCATES 0x80u

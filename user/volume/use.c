@@ -14,6 +14,7 @@
 
 #define RETRY_NS  (20 * NS_MS)
 #define REPORT_NS (300 * NS_MS)
+#define DONE_NS	  (2 * NS_S) /* it has no reply, and the next owner may still be opening */
 
 void volume_init_use(struct volume *vol)
 {
@@ -31,22 +32,23 @@ void volume_init_use(struct volume *vol)
 static void send_report(struct volume *vol)
 {
 	struct volume_use *u = &vol->use;
-	uint64_t now = volume_now(vol);
+	uint64_t next = volume_now(vol) + (u->reported ? RETRY_NS : DONE_NS / 10);
+	struct xbd_send m = co_use_make_done(vol->co);
 	struct co_shard_status s;
 
-	u->send_at = now + RETRY_NS < u->until ? now + RETRY_NS : 0;
+	u->send_at = next < u->until ? next : 0;
 	if (!co_shard_status(vol->co, 0, &s))
 		return;
+	if (u->reported)
+		m = (struct xbd_send){.type = XBD_T_STATE,
+				      .sender = XBD_SLOT_NONE,
+				      .shard = s.id,
+				      .ver = u->reported,
+				      .ver2 = u->reported,
+				      .commit = rec_volume_tag(&vol->cfg->uuid)};
 	for (unsigned k = 0; k < XBD_SLOTS; k++)
 		if (s.replica[k].node < vol->nnodes && !(u->confirmed >> s.replica[k].node & 1))
-			volume_co_ops.send(
-				vol, 1ull << s.replica[k].node,
-				&(struct xbd_send){.type = XBD_T_STATE,
-						   .sender = XBD_SLOT_NONE,
-						   .shard = s.id,
-						   .ver = u->reported,
-						   .ver2 = u->reported,
-						   .commit = rec_volume_tag(&vol->cfg->uuid)});
+			volume_co_ops.send(vol, 1ull << s.replica[k].node, &m);
 }
 
 static void begin_report(struct volume *vol, uint64_t word)
@@ -55,7 +57,7 @@ static void begin_report(struct volume *vol, uint64_t word)
 
 	u->reported = word;
 	u->confirmed = 0;
-	u->until = volume_now(vol) + REPORT_NS;
+	u->until = volume_now(vol) + (word ? REPORT_NS : DONE_NS);
 	send_report(vol);
 }
 
@@ -76,17 +78,37 @@ bool volume_receive_use(struct volume *vol, uint8_t node, const struct xbd_msg *
 	return true;
 }
 
+/* A standby cannot close the volume any more, so it lets the owner do that. */
+static void follow_clients(struct volume *vol)
+{
+	struct volume_use *u = &vol->use;
+	bool is_attached = blk_count_clients(&vol->blk, 1) || vol->handover.device ||
+			   GUARD(PARKED_STANDBY_STAYS, u->clients_stay);
+
+	if (!u->reported && (is_attached || !vol->stands_by))
+		u->send_at = 0;
+	if (u->was_attached && !is_attached && vol->stands_by && !u->is_ending &&
+	    GUARD(STANDBY_GIVES_UP_USE, !vol->cfg->program))
+		begin_report(vol, 0);
+	u->was_attached = is_attached;
+}
+
+/* The clients of another user continue after a reader, so it closes nothing for them. */
+static bool has_user(const struct volume *vol)
+{
+	return (vol->cfg->program || blk_count_clients(&vol->blk, 1)) &&
+	       !GUARD(READER_LEAVES_USE, co_use_is_foreign(vol->co) && !blk_has_writer(&vol->blk));
+}
+
 void volume_run_use(struct volume *vol)
 {
 	struct volume_use *u = &vol->use;
 
+	follow_clients(vol);
 	if (u->send_at && volume_now(vol) >= u->send_at)
 		send_report(vol);
 	if (u->has_client || u->is_ending || vol->cfg->receives ||
-	    !(vol->cfg->program || blk_count_clients(&vol->blk, 1)) || !co_is_serving(vol->co))
-		return;
-	/* The clients of a silent host continue after a reader, so it closes nothing for them. */
-	if (GUARD(READER_LEAVES_USE, co_use_is_silent(vol->co) && !blk_has_writer(&vol->blk)))
+	    !(co_use_is_given_up(vol->co) || has_user(vol)) || !co_is_serving(vol->co))
 		return;
 	u->has_client = true;
 	if (co_use_is_own(vol->co))

@@ -164,11 +164,12 @@ struct volume_resume {
 /* Owner: use.c */
 struct volume_use {
 	uint64_t closing;   /* the word that closes this process's last epoch; 0 = it had none */
-	uint64_t reported;  /* the word of the last report ... */
+	uint64_t reported;  /* the word of the last report; 0 = XBD_WANT_DONE ... */
 	uint64_t confirmed; /* ... and the nodes that have replied to it */
 	uint64_t send_at;   /* 0 = that report has ended */
 	uint64_t until;
-	bool has_client; /* the present coordinator has served one */
+	bool has_client;   /* the present coordinator has served one */
+	bool was_attached; /* this host has had a client since it last reported none */
 	bool clients_stay, is_ending;
 };
 

@@ -15,7 +15,7 @@ struct co_use {
 	uint64_t before; /* the use that preceded this owner; 0 = not known */
 	uint32_t epoch;	 /* of its last record that allows clients; 0 = it has made none */
 	enum use_phase phase;
-	bool is_taken;
+	bool is_taken, is_given_up;
 };
 
 /* Before the opening. Without it, the owner never has clients. */
@@ -26,8 +26,12 @@ void co_use_take(struct co *co);
 void co_use_end(struct co *co, bool has_clients);
 /* Once it has served: has no other user left the volume unclosed? */
 bool co_use_is_own(const struct co *co);
-/* It is not, and that user is known, and has neither handed it over nor stopped. */
-bool co_use_is_silent(const struct co *co);
+/* It is not, and that user is known. */
+bool co_use_is_foreign(const struct co *co);
+/* That user has reported since that its last client has left. */
+bool co_use_is_given_up(const struct co *co);
+/* That report of a standby, for the stores of the first shard. */
+struct xbd_send co_use_make_done(const struct co *co);
 /* The word that it reports now. phase: the least that it implies. */
 uint64_t co_use_word(const struct co *co, enum use_phase phase);
 /* The word after co_use_end() without clients; 0 = it has only done maintenance. */
@@ -36,5 +40,6 @@ uint64_t co_use_closing_word(const struct co *co);
 /* For the coordinator itself: the promises are in, and a record is made. */
 void co_use_read_promises(struct co_shard *sh, uint32_t last_used);
 void co_use_note_record(struct co_shard *sh, bool is_idle);
+void co_use_note_done(struct co *co, uint64_t user);
 
 #endif

@@ -12,8 +12,8 @@
 #include "base/crc32c.h"
 #include "proto/wire.h"
 
-/* SILENT: a later owner has found it open, and has ended without becoming its user. */
-enum use_phase { USE_OPEN, USE_LEFT, USE_CLOSED, USE_SILENT };
+/* FOREIGN: the owner is not the user, which has not closed it. */
+enum use_phase { USE_FOREIGN, USE_OPEN, USE_LEFT, USE_CLOSED };
 
 #define USE_USER_BITS	  38
 #define USE_INSTANCE_BITS 14

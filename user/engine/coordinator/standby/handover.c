@@ -79,6 +79,10 @@ void co_handover_receive(struct co *co, const struct xbd_msg *m)
 	struct co_asked *a = &co->asked;
 
 	XBD_ASSERT(m->h.type == XBD_T_WANTED);
+	if (m->h.commit == XBD_WANT_DONE) {
+		co_use_note_done(co, m->h.ver2);
+		return;
+	}
 	if (m->h.commit == XBD_WANT_UNUSED) {
 		a->unused_until = co->now + co->lease_ns / 4;
 		return;

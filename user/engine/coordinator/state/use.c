@@ -30,11 +30,29 @@ bool co_use_is_own(const struct co *co)
 	       (u->user && u->user == use_user(u->before)) || !GUARD(ONLY_USER_CLOSES, true);
 }
 
-bool co_use_is_silent(const struct co *co)
+bool co_use_is_foreign(const struct co *co)
 {
-	const uint64_t before = co->use.before;
+	return !co_use_is_own(co) && use_user(co->use.before);
+}
 
-	return !co_use_is_own(co) && use_user(before) && use_phase(before) != USE_LEFT;
+bool co_use_is_given_up(const struct co *co)
+{
+	return co->use.is_given_up;
+}
+
+void co_use_note_done(struct co *co, uint64_t user)
+{
+	co->use.is_given_up |= user && user == use_user(co->use.before);
+}
+
+struct xbd_send co_use_make_done(const struct co *co)
+{
+	return (struct xbd_send){.type = XBD_T_WANT,
+				 .sender = XBD_SLOT_NONE,
+				 .shard = co->shards->id,
+				 .ver = XBD_VER(co->standby.highest, 0),
+				 .ver2 = co->use.user,
+				 .commit = XBD_WANT_DONE};
 }
 
 uint64_t co_use_word(const struct co *co, enum use_phase phase)
@@ -47,10 +65,11 @@ uint64_t co_use_word(const struct co *co, enum use_phase phase)
 	phase = u->user ? (enum use_phase)max_u64(phase, u->phase) : USE_CLOSED;
 	if (co_use_is_own(co))
 		return use_make(u->epoch, phase, u->user);
-	if (phase == USE_OPEN) /* a client may still come */
-		return use_make(u->epoch, USE_OPEN, 0);
-	phase = use_phase(u->before) == USE_LEFT ? USE_LEFT : USE_SILENT;
-	return use_make(u->epoch, phase, use_user(u->before));
+	/* A client may still come, so the word must be lower than its own OPEN. */
+	if (phase == USE_OPEN)
+		return use_make(u->epoch, USE_FOREIGN,
+				GUARD(OWNER_KEEPS_USER, use_user(u->before)));
+	return use_make(u->epoch, USE_LEFT, use_user(u->before));
 }
 
 uint64_t co_use_closing_word(const struct co *co)

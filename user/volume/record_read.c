@@ -134,6 +134,10 @@ static void post_record(struct record_watch *w, const struct meta_volume *v)
 		w->limits_changed = true;
 		record_watch_post(w);
 	}
+	if (uuid_equal(&v->uuid, &w->uuid) && v->has_book && !w->has_book) {
+		w->has_book = true;
+		record_watch_post(w);
+	}
 	if (__atomic_exchange_n(&w->digest, digest, __ATOMIC_RELAXED) != digest)
 		record_watch_post(w);
 	pthread_mutex_unlock(&w->thread->mutex);

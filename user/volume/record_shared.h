@@ -41,7 +41,7 @@ struct record_watch {
 	struct volume_plan *grown; /* that the loop does not know yet */
 	bool numbers_reused;	   /* ... with it */
 	struct rate_limits limits;
-	bool limits_changed;
+	bool limits_changed, has_book;
 	struct meta_relayed asked; /* its request waits for the loop */
 	int64_t asked_ms;
 	struct meta_relayed answered; /* `answer` waits for the thread */

@@ -30,7 +30,7 @@ static void deliver_nodes(struct record_watch *w)
 
 static void deliver_record(struct record_watch *w)
 {
-	bool numbers_reused, limits_changed;
+	bool numbers_reused, limits_changed, has_book;
 	struct rate_limits limits;
 	struct volume_plan *grown;
 
@@ -39,11 +39,14 @@ static void deliver_record(struct record_watch *w)
 	numbers_reused = w->numbers_reused;
 	limits = w->limits;
 	limits_changed = w->limits_changed;
+	has_book = w->has_book;
 	w->grown = NULL;
 	w->limits_changed = false;
 	pthread_mutex_unlock(&w->thread->mutex);
 	if (limits_changed)
 		w->ops.limits(w->vol, &limits);
+	if (has_book)
+		w->ops.book(w->vol);
 	if (grown)
 		w->ops.grown(w->vol, grown, numbers_reused);
 	volume_plan_delete(grown);

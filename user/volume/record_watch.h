@@ -24,6 +24,8 @@ struct record_watch_ops {
 	void (*grown)(void *ctx, const struct volume_plan *plan, bool numbers_reused);
 	/* The rate limits have changed. Only if `grown` is set. */
 	void (*limits)(void *ctx, const struct rate_limits *limits);
+	/* The record has a book. It is repeated with any other news. Only if `grown` is set. */
+	void (*book)(void *ctx);
 	/* A command on another host sends a request (control/meta/relay.h). Returns a new
 	 * reference. NULL = no reply: this process does not own the volume. */
 	json_t *(*request)(void *ctx, const json_t *request);

@@ -272,6 +272,7 @@ struct volume {
 	struct volume_writers {
 		uint64_t changes; /* the last one's ID */
 		bool is_awaited;  /* the block layer holds a request for the table */
+		bool has_book;	  /* by the metadata; the stores may lack it yet */
 		bool is_owed;	  /* a local client has written before the table was loaded */
 	} writers;
 	uint64_t epochs_served; /* counts the epochs in which a shard began to serve */

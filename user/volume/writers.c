@@ -67,15 +67,30 @@ static bool is_news(const struct volume *vol, const struct writers_news *news)
 	return writers_apply(&table, news);
 }
 
+static int find_book(const struct volume *vol)
+{
+	return co_find_book(vol->co) ?: vol->writers.has_book;
+}
+
+void volume_allow_book(void *ctx)
+{
+	struct volume *vol = ctx;
+
+	if (!vol->writers.has_book)
+		LIST_FOR_EACH (struct blk_channel, ch, &vol->blk.channels, link)
+			ch->may_write &= !blk_has_machine(ch);
+	vol->writers.has_book = GUARD(OWNER_ADDS_BOOK, true);
+}
+
 /* Without a book or after fencing, the coordinator deals with the request. */
 static bool has_table(const struct volume *vol)
 {
-	return vol->co && co_find_book(vol->co) && !co_is_fenced(vol->co);
+	return vol->co && find_book(vol) && !co_is_fenced(vol->co);
 }
 
 static bool is_table_loaded(const struct volume *vol)
 {
-	return has_table(vol) && co_find_book(vol->co) > 0 && !ledger_hold(vol->ledger);
+	return has_table(vol) && find_book(vol) > 0 && !ledger_hold(vol->ledger);
 }
 
 static int await_table(struct volume *vol)
@@ -150,7 +165,7 @@ int volume_record_writer(void *ctx, const struct blk_channel *ch)
 		return settle_news(vol, &news);
 	}
 	if (blk_has_machine(ch) ||
-	    (co_find_book(vol->co) > 0 && ledger_head_state(vol->ledger) == -EAGAIN))
+	    (find_book(vol) > 0 && ledger_head_state(vol->ledger) == -EAGAIN))
 		return await_table(vol);
 	/* The write must wait in the coordinator, which requests the volume or reports the cause.
 	 */

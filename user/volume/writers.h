@@ -8,6 +8,8 @@
 /* For struct blk_config. */
 int volume_judge_channel(void *ctx, struct blk_channel *ch, bool is_change);
 int volume_record_writer(void *ctx, const struct blk_channel *ch);
+/* For struct record_watch_ops. The next change of a remote client then adds the book. */
+void volume_allow_book(void *ctx);
 /* When the ledger has run. */
 void volume_run_writers(struct volume *vol);
 

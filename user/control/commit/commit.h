@@ -137,6 +137,8 @@ void permit_assert(const struct permit *p, const struct xbd_uuid *volume);
 [[nodiscard]] int
 commit_edit_volume(const struct commit *base, const char *name,
 		   int (*edit)(struct commit *c, struct meta_volume *v, void *ctx), void *ctx);
+/* The book remembers remote NBD writers. */
+[[nodiscard]] int commit_add_book(struct cluster *cl, const struct meta_volume *v);
 /*
  * Raises the generation of a volume whose disks are declared lost: see query/lost.h. Opens the
  * metadata. If that cannot be reached or written, this is only a note.

@@ -51,6 +51,24 @@ int commit_edit_volume(const struct commit *base, const char *name,
 	}
 }
 
+static int add_book(struct commit *c, struct meta_volume *v, void *uuid)
+{
+	if (!v->has_book && uuid_equal(&v->uuid, uuid)) {
+		v->has_book = true;
+		commit_put_volume(c, v);
+	}
+	return 0;
+}
+
+int commit_add_book(struct cluster *cl, const struct meta_volume *v)
+{
+	struct xbd_uuid uuid = v->uuid;
+
+	if (!GUARD(REMOTE_WRITERS_GET_BOOK, !v->has_book))
+		return 0;
+	return commit_edit_volume(&(struct commit){.cl = cl}, v->name, add_book, &uuid);
+}
+
 static int raise_generation(struct commit *c, struct meta_volume *v, void *ctx)
 {
 	const struct meta_volume *wanted = ctx;

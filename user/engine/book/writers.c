@@ -91,7 +91,7 @@ static int step_writers(struct ledger *l, struct ledger_change *c)
 		return -EAGAIN;
 	if (!writers_apply(&writers, &container_of(c, struct ledger_writers, change)->news))
 		return 0;
-	return ledger_write_head(l, &head, &writers);
+	return (l->has_book ? 0 : ledger_add_book(l)) ?: ledger_write_head(l, &head, &writers);
 }
 
 const struct ledger_kind ledger_writers_kind = {sizeof(struct ledger_writers), step_writers};

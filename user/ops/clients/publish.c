@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/clients/publish.h"
 
-#include "base/guard.h"
 #include "base/json_items.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
@@ -47,24 +46,6 @@ static void note_new_sharing(struct op *op, const struct client_request *r)
 			client, op->v.name);
 }
 
-static int add_book(struct commit *c, struct meta_volume *v, void *uuid)
-{
-	if (!v->has_book && uuid_equal(&v->uuid, uuid)) {
-		v->has_book = true;
-		commit_put_volume(c, v);
-	}
-	return 0;
-}
-
-int volume_allow_remote_writers(struct cluster *cl, const struct meta_volume *v)
-{
-	struct xbd_uuid uuid = v->uuid;
-
-	if (!GUARD(REMOTE_WRITERS_GET_BOOK, !v->has_book))
-		return 0;
-	return commit_edit_volume(&(struct commit){.cl = cl}, v->name, add_book, &uuid);
-}
-
 /* The portals start with the first client, and a volume without standbys needs their reports. */
 int volume_publish(struct cluster *cl, const char *volume, const struct client_request *r)
 {
@@ -72,9 +53,9 @@ int volume_publish(struct cluster *cl, const char *volume, const struct client_r
 	struct edit e = {.cl = cl, .r = r, .v = &op.v, .is_dry = true};
 	int err = op_begin(&op, cl, volume, OP_EDIT | OP_NODES) ?: edit_record(&e, edit_grant);
 
-	/* Also for a client of NVMe, which may get NBD later. The owner is closed afterwards. */
+	/* Also for a client of NVMe, which may get NBD later. */
 	if (!err && !r->is_shared)
-		err = volume_allow_remote_writers(cl, &op.v) ?: check_unused(&op);
+		err = commit_add_book(cl, &op.v) ?: check_unused(&op);
 	else if (!err)
 		note_new_sharing(&op, r);
 	e.is_dry = false;

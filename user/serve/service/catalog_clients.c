@@ -30,8 +30,9 @@ void catalog_note_place(struct catalog *c, const struct meta_volume *v, int rank
 	for (uint32_t i = 0; i < v->standbys.n; i++)
 		json_array_append_new(standbys, json_string(v->standbys.host[i]));
 	json_object_set_new(c->places, v->name,
-			    json_pack("{s:s, s:s, s:i, s:o}", "name", v->name, "uuid",
-				      UUID_TEXT(&v->uuid), "rank", rank, "standbys", standbys));
+			    json_pack("{s:s, s:s, s:i, s:o, s:b}", "name", v->name, "uuid",
+				      UUID_TEXT(&v->uuid), "rank", rank, "standbys", standbys,
+				      "book", v->has_book));
 }
 
 int catalog_read_clients(struct catalog *c, struct meta *m)
@@ -161,6 +162,26 @@ static void read_portals(struct catalog *c, struct cluster *cl)
 	c->portals = json_incref(portals);
 }
 
+/* 0.1.6 has published volumes without one. One in each round, which revocations wait for. */
+static void add_missing_book(struct cluster *cl, json_t *volumes)
+{
+	const char *uuid;
+	json_t *entry;
+
+	json_object_foreach(volumes, uuid, entry)
+	{
+		AUTO(meta_volume) v = {0};
+
+		if (!json_is_false(json_object_get(entry, "book")) ||
+		    json_is_true(json_object_get(entry, "shared")))
+			continue;
+		if (!meta_volume_get(cl->meta, get_text(entry, "name"), &v) &&
+		    !strcmp(uuid, UUID_TEXT(&v.uuid)))
+			(void)!GUARD(PUBLISHED_GETS_BOOK, commit_add_book(cl, &v));
+		return;
+	}
+}
+
 static const char *name_host(struct catalog *c)
 {
 	if (!*c->host && !*c->conf.export.host) {
@@ -172,7 +193,7 @@ static const char *name_host(struct catalog *c)
 
 void catalog_publish(struct catalog *c)
 {
-	struct cluster cl = {.conf = &c->conf, .meta = c->meta};
+	struct cluster cl = {.conf = &c->conf, .meta = c->meta, .stop_fd = c->call.stop_fd};
 	json_t *volumes = list_volumes(c);
 	bool is_followed = c->meta && !c->owed;
 
@@ -182,6 +203,8 @@ void catalog_publish(struct catalog *c)
 		write_back(c, &cl);
 	if (is_followed && json_object_size(volumes))
 		read_portals(c, &cl);
+	if (is_followed)
+		add_missing_book(&cl, volumes);
 	json_decref(c->published);
 	c->published =
 		json_pack("{s:s, s:O?, s:b, s:o, s:O?, s:O?, s:o}", "host", name_host(c), "record",

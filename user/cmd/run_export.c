@@ -5,6 +5,7 @@
 #include "cmd/cli.h"
 #include "control/commit/commit.h"
 #include "control/query/look_up.h"
+#include "ops/clients/publish.h"
 #include "ops/volume/lost_parents.h"
 #include "serve/export/worker.h"
 
@@ -139,7 +140,7 @@ static void prepare_tcp(struct cli *c, const struct worker_request *r)
 		return;
 	lacks_book = !volume_look_up(&cl, r->name, LOOK_UP_QUICK_MS, &v) && !v.has_book;
 	cluster_close(&cl); /* it may be a cached copy */
-	if (lacks_book && (cluster_open(&cl, false) || commit_add_book(&cl, &v)))
+	if (lacks_book && (cluster_open(&cl, false) || volume_allow_remote_writers(&cl, &v)))
 		log_warn("only this host will know the fenced TCP clients, because the metadata "
 			 "cannot be changed: %s; run this export once with write access to it",
 			 cl.why);

@@ -46,6 +46,11 @@ static void note_new_sharing(struct op *op, const struct client_request *r)
 			client, op->v.name);
 }
 
+int volume_allow_remote_writers(struct cluster *cl, const struct meta_volume *v)
+{
+	return commit_add_book(cl, v);
+}
+
 /* The portals start with the first client, and a volume without standbys needs their reports. */
 int volume_publish(struct cluster *cl, const char *volume, const struct client_request *r)
 {

@@ -21,13 +21,21 @@ void co_use_end(struct co *co, bool has_clients)
 	co->use.phase = GUARD(CLOSE_WITHOUT_CLIENTS, has_clients) ? USE_LEFT : USE_CLOSED;
 }
 
+/* An owner that came after the user may still have a reader, such as the target of a migration. */
+static bool follows_foreign_owner(const struct co_use *u)
+{
+	return GUARD(FOREIGN_OWNER_STAYS,
+		     use_user(u->before) && use_phase(u->before) == USE_FOREIGN);
+}
+
 /* A standby that takes over from a silent owner knows nothing of that owner's clients. */
 bool co_use_is_own(const struct co *co)
 {
 	const struct co_use *u = &co->use;
 
 	return u->is_taken || co->base.rollback_after || use_phase(u->before) == USE_CLOSED ||
-	       (u->user && u->user == use_user(u->before)) || !GUARD(ONLY_USER_CLOSES, true);
+	       (u->user && u->user == use_user(u->before) && !follows_foreign_owner(u)) ||
+	       !GUARD(ONLY_USER_CLOSES, true);
 }
 
 bool co_use_is_foreign(const struct co *co)
@@ -66,7 +74,7 @@ uint64_t co_use_word(const struct co *co, enum use_phase phase)
 	if (co_use_is_own(co))
 		return use_make(u->epoch, phase, u->user);
 	/* A client may still come, so the word must be lower than its own OPEN. */
-	if (phase == USE_OPEN)
+	if (phase == USE_OPEN || follows_foreign_owner(u))
 		return use_make(u->epoch, USE_FOREIGN,
 				GUARD(OWNER_KEEPS_USER, use_user(u->before)));
 	return use_make(u->epoch, USE_LEFT, use_user(u->before));

@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,15 +13,6 @@
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
 #include "control/meta/file_lock.h"
-
-static gid_t find_daemons_group(void)
-{
-	struct passwd entry, *daemons = NULL;
-	char texts[4096];
-
-	(void)getpwnam_r("xbd", &entry, texts, sizeof(texts), &daemons);
-	return daemons ? daemons->pw_gid : (gid_t)-1;
-}
 
 /*
  * Any user who can open the directory can read the records, and defer a deletion with a lock.
@@ -46,7 +36,7 @@ static int make_private_dir(const char *place)
 	if (fd < 0)
 		return -errno;
 	if (!geteuid()) /* fails where root is squashed; the daemons then name the cause */
-		(void)!fchown(fd, (uid_t)-1, find_daemons_group());
+		(void)!fchown(fd, (uid_t)-1, file_find_daemons().gid);
 	if (!fstat(fd, &made)) /* whatever the umask */
 		(void)fchmod(fd, (made.st_mode & 07777) | 0750);
 	close(fd);

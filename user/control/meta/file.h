@@ -36,4 +36,12 @@ void file_recover(struct file_meta *fm);
 /* -ENOLCK unless the path still leads to the open directory. */
 int file_check_place(const struct file_meta *fm, char *why, size_t why_size);
 
+struct file_owner {
+	uid_t uid;
+	gid_t gid;
+};
+
+/* The user xbd and its group; both are -1 if there is none. */
+struct file_owner file_find_daemons(void);
+
 #endif

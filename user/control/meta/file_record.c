@@ -164,16 +164,25 @@ int file_get(void *ctx, const char *key, char **text, uint64_t *version, char *w
 	return 0;
 }
 
-/* Whatever the umask: the daemons read what root writes. Secrets are as private as the key. */
-static void set_access(int fd, bool has_secrets)
+struct file_owner file_find_daemons(void)
 {
 	struct passwd entry, *daemons = NULL;
 	char texts[4096];
 
-	if (has_secrets && !geteuid() &&
-	    !getpwnam_r("xbd", &entry, texts, sizeof(texts), &daemons) && daemons &&
-	    fchown(fd, daemons->pw_uid, daemons->pw_gid))
-		return;
+	if (getpwnam_r("xbd", &entry, texts, sizeof(texts), &daemons) || !daemons)
+		return (struct file_owner){(uid_t)-1, (gid_t)-1};
+	return (struct file_owner){daemons->pw_uid, daemons->pw_gid};
+}
+
+/* Whatever the umask: the daemons read what root writes. Secrets are as private as the key. */
+static void set_access(int fd, bool has_secrets)
+{
+	if (has_secrets && !geteuid()) {
+		const struct file_owner daemons = file_find_daemons();
+
+		if (daemons.uid != (uid_t)-1 && fchown(fd, daemons.uid, daemons.gid))
+			return;
+	}
 	(void)fchmod(fd, has_secrets ? 0600 : 0644);
 }
 

@@ -14,6 +14,7 @@
 #include "control/query/portals.h"
 #include "serve/service/catalog.h"
 #include "sys/io/clock.h"
+#include "sys/config/host_name.h"
 
 #define PORTALS_MS 5000
 
@@ -184,10 +185,11 @@ static void add_missing_book(struct cluster *cl, json_t *volumes)
 
 static const char *name_host(struct catalog *c)
 {
-	if (!*c->host && !*c->conf.export.host) {
-		(void)gethostname(c->host, sizeof(c->host) - 1);
-		c->host[strcspn(c->host, ".")] = 0;
-	}
+	char system[HOST_NAME_BYTES];
+
+	if (!*c->host && !*c->conf.export.host)
+		snprintf(c->host, sizeof(c->host), "%.*s", XBD_NAME_MAX,
+			 host_name_find(&c->conf, system));
 	return *c->host ? c->host : c->conf.export.host;
 }
 

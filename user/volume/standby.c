@@ -39,6 +39,8 @@ void volume_start(struct volume *vol)
 	if (vol->snapshot)
 		return;
 	vol->standby.digest = cfg->digest;
+	/* The last client may have left while no worker could report that. */
+	vol->use.was_attached = GUARD(SERVICE_REPEATS_DONE, opener_is_on_demand(cfg->opener));
 	volume_wake(vol);
 	if (start == START_AS_STANDBY)
 		stand_by(vol);

@@ -6,6 +6,7 @@
 #include "engine/coordinator/use.h"
 
 #include "base/guard.h"
+#include "base/minmax.h"
 #include "base/time.h"
 #include "engine/core/record.h"
 #include "sys/config/host_name.h"
@@ -14,7 +15,7 @@
 
 #define RETRY_NS  (20 * NS_MS)
 #define REPORT_NS (300 * NS_MS)
-#define DONE_NS	  (2 * NS_S) /* it has no reply, and the next owner may still be opening */
+#define DONE_NS	  (10 * NS_S) /* it has no reply, and the owner may be restarting */
 
 void volume_init_use(struct volume *vol)
 {
@@ -32,7 +33,7 @@ void volume_init_use(struct volume *vol)
 static void send_report(struct volume *vol)
 {
 	struct volume_use *u = &vol->use;
-	uint64_t next = volume_now(vol) + (u->reported ? RETRY_NS : DONE_NS / 10);
+	uint64_t next = volume_now(vol) + (u->reported ? RETRY_NS : DONE_NS / 50);
 	struct xbd_send m = co_use_make_done(vol->co);
 	struct co_shard_status s;
 
@@ -65,6 +66,7 @@ bool volume_receive_use(struct volume *vol, uint8_t node, const struct xbd_msg *
 {
 	struct volume_use *u = &vol->use;
 	struct xbd_state st;
+	uint64_t word = 0;
 
 	XBD_ASSERT(m->h.type == XBD_T_STATE_R && node < CO_NODES_MAX);
 	if (!u->reported || m->h.ver != u->reported || m->h.shard != vol->cfg->shards->id)
@@ -73,6 +75,13 @@ bool volume_receive_use(struct volume *vol, uint8_t node, const struct xbd_msg *
 	if (XBD_STATUS(m->h.stamp) != XBD_S_OK || m->h.block != m->h.shard)
 		return true;
 	memcpy(&st, m->body, sizeof(st));
+	if (u->is_ending && use_load(&st) > u->reported)
+		word = GUARD(FORMER_USER_WITHDRAWS, co_use_withdraw(vol->co, use_load(&st)));
+	if (word) {
+		u->closing = word;
+		begin_report(vol, word);
+		return true;
+	}
 	if (2 * __builtin_popcountll(u->confirmed) > st.rec.n + rec_has_witness(&st.rec))
 		u->send_at = 0;
 	return true;
@@ -90,6 +99,8 @@ static void follow_clients(struct volume *vol)
 	if (u->was_attached && !is_attached && vol->stands_by && !u->is_ending &&
 	    GUARD(STANDBY_GIVES_UP_USE, !vol->cfg->program))
 		begin_report(vol, 0);
+	if (!u->reported && u->send_at && volume_is_blind(vol))
+		u->until = volume_now(vol) + DONE_NS;
 	u->was_attached = is_attached;
 }
 
@@ -119,7 +130,7 @@ void volume_run_use(struct volume *vol)
 
 void volume_remember_use(struct volume *vol)
 {
-	vol->use.closing = co_use_closing_word(vol->co) ?: vol->use.closing;
+	vol->use.closing = max_u64(vol->use.closing, co_use_closing_word(vol->co));
 }
 
 bool volume_use_is_own(const struct volume *vol)

@@ -30,7 +30,9 @@ bool co_use_is_own(const struct co *co);
 bool co_use_is_foreign(const struct co *co);
 /* That user has reported since that its last client has left. */
 bool co_use_is_given_up(const struct co *co);
-/* That report of a standby, for the stores of the first shard. */
+/* For a user without clients. A later owner has passed its name on: the word without it, or 0. */
+uint64_t co_use_withdraw(const struct co *co, uint64_t word);
+/* A standby's report that its last client has left, for the stores of the first shard. */
 struct xbd_send co_use_make_done(const struct co *co);
 /* The word that it reports now. phase: the least that it implies. */
 uint64_t co_use_word(const struct co *co, enum use_phase phase);

@@ -17,6 +17,8 @@ enum use_phase { USE_FOREIGN, USE_OPEN, USE_LEFT, USE_CLOSED };
 
 #define USE_USER_BITS	  38
 #define USE_INSTANCE_BITS 14
+/* In place of a user that has no clients any more. It is above every user, so it replaces it. */
+#define USE_NOBODY ((1ull << USE_USER_BITS) - 1)
 
 /* user: 0 = not known. */
 static inline uint64_t use_make(uint32_t epoch, enum use_phase phase, uint64_t user)

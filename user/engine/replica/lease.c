@@ -150,7 +150,9 @@ void replica_handle_want(struct replica *r, const struct xbd_msg *m)
 	};
 
 	XBD_ASSERT(m->h.type == XBD_T_WANT);
+	if (sh && m->h.commit == XBD_WANT_DONE) /* its sender polls too rarely to know the epoch */
+		s.ver = XBD_VER(XBD_VER_EPOCH(sh->owner_ver), 0);
 	if (sh && sh->owner_peer != NO_PEER && !sh->closed &&
-	    XBD_VER_EPOCH(sh->owner_ver) == XBD_VER_EPOCH(m->h.ver))
+	    XBD_VER_EPOCH(sh->owner_ver) == XBD_VER_EPOCH(s.ver))
 		replica_send(r, sh->owner_peer, &s);
 }

@@ -40,7 +40,9 @@ bool co_use_is_own(const struct co *co)
 
 bool co_use_is_foreign(const struct co *co)
 {
-	return !co_use_is_own(co) && use_user(co->use.before);
+	const uint64_t user = use_user(co->use.before);
+
+	return !co_use_is_own(co) && user && user != USE_NOBODY;
 }
 
 bool co_use_is_given_up(const struct co *co)
@@ -51,6 +53,14 @@ bool co_use_is_given_up(const struct co *co)
 void co_use_note_done(struct co *co, uint64_t user)
 {
 	co->use.is_given_up |= user && user == use_user(co->use.before);
+}
+
+uint64_t co_use_withdraw(const struct co *co, uint64_t word)
+{
+	const bool is_passed_on = use_phase(word) == USE_FOREIGN || use_phase(word) == USE_LEFT;
+
+	return is_passed_on && co->use.user && use_user(word) == co->use.user ? word | USE_NOBODY
+									      : 0;
 }
 
 struct xbd_send co_use_make_done(const struct co *co)

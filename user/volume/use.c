@@ -104,11 +104,18 @@ static void follow_clients(struct volume *vol)
 	u->was_attached = is_attached;
 }
 
+/* The source of a migration has written too, but before it handed the volume over. */
+static bool has_writer(const struct volume *vol)
+{
+	return !GUARD(OLD_WRITE_TAKES_NO_USE, !co_use_has_written(vol->co)) &&
+	       blk_has_writer(&vol->blk);
+}
+
 /* The clients of another user continue after a reader, so it closes nothing for them. */
 static bool has_user(const struct volume *vol)
 {
 	return (vol->cfg->program || blk_count_clients(&vol->blk, 1)) &&
-	       !GUARD(READER_LEAVES_USE, co_use_is_foreign(vol->co) && !blk_has_writer(&vol->blk));
+	       !GUARD(READER_LEAVES_USE, co_use_is_foreign(vol->co) && !has_writer(vol));
 }
 
 void volume_run_use(struct volume *vol)
@@ -150,6 +157,8 @@ bool volume_close_use(struct volume *vol)
 
 	u->is_ending = true;
 	co_use_end(vol->co, has_clients);
+	if (GUARD(PARKED_READER_STAYS, has_clients))
+		co_use_stay_foreign(vol->co);
 	volume_remember_use(vol);
 	if (GUARD(CLOSE_WITHOUT_CLIENTS, has_clients) || !u->closing || vol->cfg->receives ||
 	    vol->cfg->opener == OPEN_MAINTENANCE || !GUARD(CLOSE_IS_ACKNOWLEDGED, true))

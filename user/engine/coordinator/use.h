@@ -28,6 +28,10 @@ void co_use_end(struct co *co, bool has_clients);
 bool co_use_is_own(const struct co *co);
 /* It is not, and that user is known. */
 bool co_use_is_foreign(const struct co *co);
+/* It stops while its readers wait, so that user's host must not close the volume either. */
+void co_use_stay_foreign(struct co *co);
+/* This owner has acknowledged a change of the data. */
+bool co_use_has_written(const struct co *co);
 /* That user has reported since that its last client has left. */
 bool co_use_is_given_up(const struct co *co);
 /* For a user without clients. A later owner has passed its name on: the word without it, or 0. */

@@ -45,6 +45,19 @@ bool co_use_is_foreign(const struct co *co)
 	return !co_use_is_own(co) && user && user != USE_NOBODY;
 }
 
+void co_use_stay_foreign(struct co *co)
+{
+	const uint64_t before = co->use.before;
+
+	if (co_use_is_foreign(co))
+		co->use.before = use_make(XBD_VER_EPOCH(before), USE_FOREIGN, use_user(before));
+}
+
+bool co_use_has_written(const struct co *co)
+{
+	return co->asked.has_written;
+}
+
 bool co_use_is_given_up(const struct co *co)
 {
 	return co->use.is_given_up;
@@ -83,6 +96,9 @@ uint64_t co_use_word(const struct co *co, enum use_phase phase)
 	phase = u->user ? (enum use_phase)max_u64(phase, u->phase) : USE_CLOSED;
 	if (co_use_is_own(co))
 		return use_make(u->epoch, phase, u->user);
+	if (phase == USE_CLOSED && u->user && u->user == use_user(u->before) &&
+	    GUARD(CLOSING_USER_WITHDRAWS, true))
+		return use_make(u->epoch, USE_FOREIGN, USE_NOBODY);
 	/* A client may still come, so the word must be lower than its own OPEN. */
 	if (phase == USE_OPEN || follows_foreign_owner(u))
 		return use_make(u->epoch, USE_FOREIGN,

@@ -79,6 +79,7 @@ class ServerGuest(Counter):
         super().await_writes(writes, seconds)
 
     def end(self):
+        self.call("stop")  # QEMU fails the requests that a guest sends while it closes its disks
         self.call("quit")
         self.process.wait()
 

@@ -84,7 +84,8 @@ disk_create() {
 	else
 		(umask 077 && fallocate -l "$(store_bytes)" "$base.store") || die "cannot create $base.store"
 	fi
-	setup store format "$base.store"
+	# An older node cannot open the format of this build.
+	xbd=${node_build:-$build}/user/cmd/xbd setup store format "$base.store"
 	[ -n "$write_cache" ] || disk_is_faulty "$1" || return 0
 	mv "$base.store" "$base.image"
 	disk_is_faulty "$1" || {

@@ -177,7 +177,7 @@ static int finish_reload(struct volume *vol, struct standby_query *q)
 	if (!q->err)
 		return q->is_replaced ? fail_replaced(vol) : reopen_with(vol, q);
 	postpone_reload(vol, q->why);
-	return q->err == -XBD_ENOTFOUND && volume_is_resuming(vol) ? q->err : 0;
+	return 0;
 }
 
 /* Nodes that were down during the look-up may know that the name now belongs to another volume. */

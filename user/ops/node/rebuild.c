@@ -163,7 +163,8 @@ static const char *write_volume(struct rebuild *r, struct meta_volume *v)
 	    (outcome == RECONCILE_INCOMPLETE ||
 	     (outcome == RECONCILE_CORRECTED && report.lacks_replica)) &&
 	    (!r->has_silent_nodes ||
-	     GUARD(REBUILD_SKIPS_FAILED, holdings_lack_replica(&r->holdings, &r->nodes, v))))
+	     GUARD(REBUILD_SKIPS_FAILED, holdings_lack_replica(&r->holdings, &r->nodes, v)) ||
+	     GUARD(REBUILD_SKIPS_UNDONE, meta_intents_find(&r->intents, INTENT_PURGE, &v->uuid))))
 		outcome = RECONCILE_DELETED; /* its creation was interrupted */
 	while (outcome == RECONCILE_UNKNOWN_STORE && (r->request->force || report.unknown_lost)) {
 		if (add_stand_in(r, &report))

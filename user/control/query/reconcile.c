@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/reconcile.h"
 
+#include "base/guard.h"
 #include "control/query/reconcile_group.h"
 #include "engine/core/record.h"
 
@@ -129,6 +130,16 @@ static bool take_settings(struct work *w, const struct group *g)
 	return true;
 }
 
+/* A witness that was down at a resize gets the new shards only under its placeholder. */
+static void take_placeholder(struct work *w, const struct group *g)
+{
+	const struct meta_node *n = nodes_find(w->nodes, w->v->witness.node);
+	const struct xbd_uuid store = uuid_placeholder(&g->rec->witness);
+
+	if (n && GUARD(REBUILD_AWAITS_WITNESS, uuid_equal(&n->store, &store)))
+		w->v->witness.store = g->rec->witness;
+}
+
 /* The last shard tells the size. It never falls. */
 static void correct_size(struct work *w, const struct group *last, bool is_new)
 {
@@ -171,6 +182,7 @@ static enum reconcile_outcome add_shards(struct work *w, const struct group **at
 		w->report->lacks_replica |= lacks_replica(w, at[i]);
 		if (!group_correct_members(w, at[i], &shards[i]))
 			return RECONCILE_UNKNOWN_STORE;
+		take_placeholder(w, at[i]);
 		if (rec_wanted_replicas(at[i]->rec) > v->replicas)
 			v->replicas = rec_wanted_replicas(at[i]->rec);
 	}

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "control/query/awaited.h"
@@ -126,6 +127,14 @@ static void view_copies(const struct survey *s, const struct copies *c, struct v
 			view->lacks_data = false;
 			view->awaited[0] = 0;
 		}
+}
+
+/* A restore has brought its record back. One that was deleted just now has no record. */
+static bool is_deleted_by_stores(struct survey *s, const struct copies *c)
+{
+	return copies_lack_any_shard(c) &&
+	       volume_check_record(s->cl, &s->nodes, c->v->name) == -XBD_ENOTFOUND &&
+	       !meta_volume_version(s->cl->meta, c->v->name, &(uint64_t){0});
 }
 
 static void check_replicas(struct survey *s, const struct copies *c, const struct volume_view *view,
@@ -292,6 +301,8 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 		view_copies(s, c, &view);
 		view.damaged = check_damage(s, c);
 		diagnose_volume(&s->findings, &view);
+		if (view.lacks_data && GUARD(STATUS_SEES_DELETION, is_deleted_by_stores(s, c)))
+			FINDINGS_ADD(&s->findings, METADATA_OUTDATED, 0);
 		if (meta_is_hidden(v) && !view.damaged)
 			survey_deleted(s, c, &view, intents);
 		if (c->lost_snapshots && !view.damaged)

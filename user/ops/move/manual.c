@@ -3,6 +3,7 @@
 #include "base/guard.h"
 #include "ops/move/private.h"
 #include "ops/volume/class.h"
+#include "ops/volume/intents.h"
 
 static int find_node(struct move *m, const char *name, const struct meta_node **n)
 {
@@ -25,7 +26,8 @@ int volume_move(struct stepper *r, const char *volume, const char *from, const c
 {
 	struct meta_volume first;
 	struct move m = {r, r->cl, {&first, .why = PLACE_REASON_BEGUN}, .is_manual = true};
-	int err = op_begin(&m.op, r->cl, volume, OP_NODES | OP_CURRENT) ?: claim_as_command(r->cl);
+	int err = pending_begin(&m.op, r->cl, volume, OP_NODES | OP_CURRENT)
+			  ?: claim_as_command(r->cl);
 
 	first = m.op.v;
 	first.shards = NULL;

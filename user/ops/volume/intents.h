@@ -22,5 +22,7 @@ int intent_request_review(struct cluster *cl, const struct meta_volume *v);
  * to the caller, or NULL.
  */
 void pending_settle(struct cluster *cl, const char *deleting);
+/* That, and then op_begin(). It refuses while a rename has left two records of the volume. */
+int pending_begin(struct op *op, struct cluster *cl, const char *name, unsigned flags);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "base/guard.h"
 #include "ops/volume/intents.h"
 
+#include "base/guard.h"
 #include "control/query/revision.h"
 #include "ops/volume/delete.h"
 #include "ops/volume/leftovers.h"
@@ -63,4 +63,15 @@ void pending_settle(struct cluster *cl, const char *deleting)
 		claim_release(cl, &lock);
 	}
 	op_end(&op, 0);
+}
+
+int pending_begin(struct op *op, struct cluster *cl, const char *name, unsigned flags)
+{
+	int err = cluster_open(cl, false);
+
+	op_init(op, cl, 0);
+	if (!err)
+		pending_settle(cl, NULL);
+	err = err ?: op_begin(op, cl, name, flags);
+	return err ?: GUARD(EDIT_AFTER_RENAME, intent_check_none(op, INTENT_RENAME));
 }

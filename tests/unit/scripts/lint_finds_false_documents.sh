@@ -28,7 +28,9 @@ for text in absent.md backup.md#absent user/absent 'xbd absent' 'xbd volume abse
 		exit 1
 	}
 done
-grep -q '/README\.md:.* the guides have [0-9]* words' "$dir/findings" || {
-	echo "FAIL: no finding about the length of the guides"
-	exit 1
-}
+for text in 'the guides have' 'the manual has'; do
+	grep -q "/README\.md:.* $text [0-9]* words" "$dir/findings" || {
+		echo "FAIL: no finding about the words that $text"
+		exit 1
+	}
+done

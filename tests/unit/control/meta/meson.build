@@ -31,3 +31,5 @@ test('meta-scan', executable('test_meta_scan', 'test_scan.c', include_directorie
     link_args: '-Wl,--wrap=etcd_client_call,--wrap=file_get', dependencies: [meta, dep_cmocka]), suite: 'unit')
 test('meta-holder', executable('test_meta_holder', 'test_holder.c', include_directories: inc,
     dependencies: [meta, dep_cmocka]), suite: 'unit', timeout: 120)
+test('meta-golden', find_program('bash'), suite: 'unit', args: ['-o', 'pipefail', '-c', '"$0" | diff "$1" -',
+    executable('test_meta_golden', 'test_golden.c', include_directories: inc, dependencies: meta), files('golden.txt')])

@@ -25,6 +25,59 @@ struct stored {
 
 _Static_assert(XBD_GROUP_MAX *(size_t)INTENT_TAG_LEN < INTENT_WHY_MAX, "the tags fit");
 
+/* The members of an intent that are stored without conversion; NULL = none. */
+struct members {
+	uint64_t *number, *target; /* the target in decimal */
+	char (*text)[INTENT_WHY_MAX];
+	bool omits_zero; /* as its target */
+};
+
+static struct members find_members(struct meta_intent *i)
+{
+	switch (i->kind) {
+	case INTENT_DELETE:
+		return (struct members){&i->deletion.epoch};
+	case INTENT_ENDED:
+		return (struct members){&i->ended.since, .text = &i->ended.via};
+	case INTENT_SILENT:
+		return (struct members){&i->silent.epoch};
+	case INTENT_SPACE:
+		return (struct members){&i->space.blocks, &i->space.since};
+	case INTENT_MIRROR:
+		return (struct members){.text = &i->mirror.why};
+	case INTENT_LABEL:
+		return (struct members){.text = &i->label.text};
+	case INTENT_ASKED:
+		return (struct members){&i->asked.generation, &i->asked.time_ms};
+	case INTENT_RUNS:
+		return (struct members){&i->runs.newest, .text = &i->runs.why};
+	case INTENT_UNFIT:
+		return (struct members){&i->unfit.blocks};
+	case INTENT_RETENTION:
+		return (struct members){&i->retention.digest};
+	case INTENT_DOWN:
+		return (struct members){&i->down.since, &i->down.seen_ms, .omits_zero = true};
+	case INTENT_STALL:
+		return (struct members){&i->stall.failures, .text = &i->stall.why};
+	case INTENT_UNKNOWN:
+		return (struct members){&i->unknown.shards};
+	case INTENT_MAINTENANCE:
+	case INTENT_OUT:
+	case INTENT_PAUSE:
+	case INTENT_BACKUP:
+		return (struct members){&i->since};
+	case INTENT_CREATE:
+	case INTENT_PURGE:
+	case INTENT_RENAME:
+	case INTENT_GROUP:
+	case INTENT_SCRATCH:
+	case INTENT_PINS:
+	case INTENT_END:
+		break;
+	}
+	return (struct members){};
+}
+
 static void store_group(const struct intent_group *g, struct stored *s)
 {
 	for (size_t k = 0; k < g->n; k++)
@@ -43,88 +96,36 @@ static void store_runs(const struct intent_runs *r, struct stored *s)
 	const int len = snprintf(s->target, sizeof(s->target), "%" PRIu64 " %" PRIu64, r->started,
 				 r->failures);
 
-	s->number = r->newest;
 	/* Versions up to 0.1.5 neither read nor write these. */
 	if (r->contents.members || r->contents.keys || r->stock.damaged || r->stock.is_broken ||
 	    r->stock.access)
 		snprintf(s->target + len, sizeof(s->target) - (size_t)len, " %u %u %u %u %u",
 			 r->contents.members, r->contents.keys, r->stock.damaged,
 			 r->stock.is_broken, r->stock.access);
-	COPY_TEXT(s->text, r->why);
 }
 
-static void store_fields(const struct meta_intent *i, struct stored *s)
+static void store_fields(struct meta_intent *i, struct stored *s)
 {
-	switch (i->kind) {
-	case INTENT_DELETE:
-		s->number = i->deletion.epoch;
+	const struct members m = find_members(i);
+
+	if (m.number)
+		s->number = *m.number;
+	if (m.target && (*m.target || !m.omits_zero))
+		snprintf(s->target, sizeof(s->target), "%" PRIu64, *m.target);
+	if (m.text)
+		COPY_TEXT(s->text, *m.text);
+	if (i->kind == INTENT_DELETE)
 		COPY_TEXT(s->target, i->deletion.with_snapshots ? WITH_SNAPSHOTS : "");
-		break;
-	case INTENT_PURGE:
+	else if (i->kind == INTENT_PURGE)
 		s->number = i->purge.only_unopened;
-		break;
-	case INTENT_RENAME:
+	else if (i->kind == INTENT_RENAME)
 		COPY_TEXT(s->target, i->rename.to);
-		break;
-	case INTENT_GROUP:
+	else if (i->kind == INTENT_GROUP)
 		store_group(&i->group, s);
-		break;
-	case INTENT_PINS:
+	else if (i->kind == INTENT_PINS)
 		store_pins(&i->pins, s);
-		break;
-	case INTENT_ENDED:
-		s->number = i->ended.since;
-		COPY_TEXT(s->text, i->ended.via);
-		break;
-	case INTENT_SILENT:
-		s->number = i->silent.epoch;
-		break;
-	case INTENT_SPACE:
-		s->number = i->space.blocks;
-		snprintf(s->target, sizeof(s->target), "%" PRIu64, i->space.since);
-		break;
-	case INTENT_MIRROR:
-		COPY_TEXT(s->text, i->mirror.why);
-		break;
-	case INTENT_LABEL:
-		COPY_TEXT(s->text, i->label.text);
-		break;
-	case INTENT_ASKED:
-		s->number = i->asked.generation;
-		snprintf(s->target, sizeof(s->target), "%" PRIu64, i->asked.time_ms);
-		break;
-	case INTENT_RUNS:
+	else if (i->kind == INTENT_RUNS)
 		store_runs(&i->runs, s);
-		break;
-	case INTENT_UNFIT:
-		s->number = i->unfit.blocks;
-		break;
-	case INTENT_RETENTION:
-		s->number = i->retention.digest;
-		break;
-	case INTENT_DOWN:
-		s->number = i->down.since;
-		if (i->down.seen_ms)
-			snprintf(s->target, sizeof(s->target), "%" PRIu64, i->down.seen_ms);
-		break;
-	case INTENT_STALL:
-		s->number = i->stall.failures;
-		COPY_TEXT(s->text, i->stall.why);
-		break;
-	case INTENT_UNKNOWN:
-		s->number = i->unknown.shards;
-		break;
-	case INTENT_MAINTENANCE:
-	case INTENT_OUT:
-	case INTENT_PAUSE:
-	case INTENT_BACKUP:
-		s->number = i->since;
-		break;
-	case INTENT_CREATE:
-	case INTENT_SCRATCH:
-	case INTENT_END:
-		break;
-	}
 }
 
 static void load_group(const struct stored *s, struct intent_group *g)
@@ -149,7 +150,6 @@ static void load_runs(const struct stored *s, struct intent_runs *r)
 {
 	char *rest;
 
-	r->newest = s->number;
 	r->started = strtoull(s->target, &rest, 10);
 	r->failures = strtoull(rest, &rest, 10);
 	r->contents.members = (uint32_t)strtoul(rest, &rest, 10);
@@ -157,88 +157,39 @@ static void load_runs(const struct stored *s, struct intent_runs *r)
 	r->stock.damaged = (uint32_t)strtoul(rest, &rest, 10);
 	r->stock.is_broken = strtoul(rest, &rest, 10);
 	r->stock.access = (enum backup_access)strtoul(rest, NULL, 10);
-	COPY_TEXT(r->why, s->text);
 }
 
 static void load_fields(const struct stored *s, struct meta_intent *i)
 {
-	switch (i->kind) {
-	case INTENT_DELETE:
-		i->deletion.epoch = s->number;
+	const struct members m = find_members(i);
+
+	if (m.number)
+		*m.number = s->number;
+	if (m.target)
+		*m.target = strtoull(s->target, NULL, 10);
+	if (m.text)
+		COPY_TEXT(*m.text, s->text);
+	if (i->kind == INTENT_DELETE)
 		i->deletion.with_snapshots = !strcmp(s->target, WITH_SNAPSHOTS);
-		break;
-	case INTENT_PURGE:
+	else if (i->kind == INTENT_PURGE)
 		i->purge.only_unopened = s->number;
-		break;
-	case INTENT_RENAME:
+	else if (i->kind == INTENT_RENAME)
 		COPY_TEXT(i->rename.to, s->target);
-		break;
-	case INTENT_GROUP:
+	else if (i->kind == INTENT_GROUP)
 		load_group(s, &i->group);
-		break;
-	case INTENT_PINS:
+	else if (i->kind == INTENT_PINS)
 		load_pins(s, &i->pins);
-		break;
-	case INTENT_ENDED:
-		i->ended.since = s->number;
-		COPY_TEXT(i->ended.via, s->text);
-		break;
-	case INTENT_SILENT:
-		i->silent.epoch = s->number;
-		break;
-	case INTENT_SPACE:
-		i->space.blocks = s->number;
-		i->space.since = strtoull(s->target, NULL, 10);
-		break;
-	case INTENT_MIRROR:
-		COPY_TEXT(i->mirror.why, s->text);
-		break;
-	case INTENT_LABEL:
-		COPY_TEXT(i->label.text, s->text);
-		break;
-	case INTENT_ASKED:
-		i->asked.generation = s->number;
-		i->asked.time_ms = strtoull(s->target, NULL, 10);
-		break;
-	case INTENT_RUNS:
+	else if (i->kind == INTENT_RUNS)
 		load_runs(s, &i->runs);
-		break;
-	case INTENT_UNFIT:
-		i->unfit.blocks = s->number;
-		break;
-	case INTENT_RETENTION:
-		i->retention.digest = s->number;
-		break;
-	case INTENT_DOWN:
-		i->down.since = s->number;
-		i->down.seen_ms = strtoull(s->target, NULL, 10);
-		break;
-	case INTENT_STALL:
-		i->stall.failures = s->number;
-		COPY_TEXT(i->stall.why, s->text);
-		break;
-	case INTENT_UNKNOWN:
-		i->unknown.shards = s->number;
-		break;
-	case INTENT_MAINTENANCE:
-	case INTENT_OUT:
-	case INTENT_PAUSE:
-	case INTENT_BACKUP:
-		i->since = s->number;
-		break;
-	case INTENT_CREATE:
-	case INTENT_SCRATCH:
-	case INTENT_END:
-		break;
-	}
 }
 
 char *meta_intent_encode(const struct meta_intent *i)
 {
 	json_auto_t *o = NULL;
+	struct meta_intent copy = *i;
 	struct stored s = {0};
 
-	store_fields(i, &s);
+	store_fields(&copy, &s);
 	o = json_pack("{s:s, s:s, s:I, s:s*}", "name", i->name, "target", s.target, "number",
 		      (json_int_t)s.number, "text", *s.text ? s.text : NULL);
 	return o ? json_dumps(o, JSON_COMPACT) : NULL;

@@ -16,7 +16,8 @@ fuzz_targets = {
         '../unit/engine/store/contents.c', '../unit/engine/store/rig.c'), store_src, [store]],
     'stream': [files('fuzz_stream.c'), stream_format_src, [stream_format]],
     'join': [files('fuzz_join.c'), members_rules_src, [members]],
-    'mirror': [files('fuzz_mirror.c'), [mirror_request_src, files('../../user/control/meta/schedules.c')], [ops]],
+    'mirror': [files('fuzz_mirror.c'), [mirror_request_src, files('../../user/control/meta/schedules.c',
+        '../../user/control/meta/table.c')], [ops]],
     'book': [files('fuzz_book.c', '../unit/engine/book/fake_coordinator.c'), book_src,
         [declare_dependency(link_with: lib_book), core]],
     'packet': [files('fuzz_packet.c'), files('../../user/engine/core/codec.c', '../../user/engine/core/tags.c'), [core]],
@@ -33,7 +34,7 @@ text_targets = {
     'metadata': [[meta], {
         'control/meta': ['addresses', 'backups', 'clients', 'codec', 'etcd_message', 'events', 'fields', 'file_record',
             'intent', 'intent_codec', 'meta', 'networks', 'origin', 'relay', 'revision', 'schedules', 'sites', 'snapshot',
-            'volume_record'],
+            'table', 'volume_record'],
         'sys/config': ['addresses', 'json_input', 'text']}],
     'manifest': [[ops], {'ops/backup': ['manifest', 'series']}],
     'reports': [[members, notify], {

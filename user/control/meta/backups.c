@@ -1,52 +1,32 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/meta/backups.h"
 
-#include <stdio.h>
-#include <string.h>
+#include <stdlib.h>
 
-#include "base/json_items.h"
 #include "control/meta/private.h"
+#include "control/meta/table.h"
 
-static bool decode_volumes(const json_t *volumes, struct meta_backup *b)
-{
-	if (json_array_size(volumes) > XBD_GROUP_MAX)
-		return false;
-	FOR_ITEMS (uuid, volumes)
-		if (xbd_uuid_parse(json_string_value(uuid) ?: "", &b->at[b->n++]))
-			return false;
-	return b->n;
-}
-
-static bool is_count(json_int_t n)
-{
-	return n > 0 && n <= UINT32_MAX;
-}
+static const struct meta_field schedule_fields[] = {
+	{"id", META_AT(meta_backup, id)},
+	{"folder", META_AT(meta_backup, folder)},
+	{"owner", META_AT(meta_backup, owner)},
+	{"host", META_AT(meta_backup, host)},
+	{"every_s", META_AT(meta_backup, every_s), .min = 1},
+	{"at_s", META_AT(meta_backup, at_s)},
+	{"full_every", META_AT(meta_backup, full_every), .min = 1},
+	{"retain", META_AT(meta_backup, retain), .min = 1},
+	{"limit", META_AT(meta_backup, limit)},
+	{"since", META_AT(meta_backup, since)},
+	{"volumes", META_LIST(meta_backup, at, n), .min = 1},
+	{},
+};
+static const struct meta_schema schedule_schema = {schedule_fields, .identity = "id"};
+static const struct meta_schema schema = {
+	META_FIELDS({"schedules", .nested = &schedule_schema}, {"names"})};
 
 static bool decode_schedule(json_t *o, struct meta_backup *b)
 {
-	json_int_t every_s, at_s, full_every, retain, limit, since;
-	const char *id, *folder, *owner, *host;
-	json_t *volumes;
-
-	if (json_unpack(o, "{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "id", &id,
-			"folder", &folder, "owner", &owner, "host", &host, "every_s", &every_s,
-			"at_s", &at_s, "full_every", &full_every, "retain", &retain, "limit",
-			&limit, "since", &since, "volumes", &volumes))
-		return false;
-	if (!is_count(every_s) || !is_count(full_every) || !is_count(retain) || at_s < 0 ||
-	    at_s > UINT32_MAX || limit < 0 || since < 0 || *folder != '/' ||
-	    strlen(folder) >= sizeof(b->folder) || strlen(host) >= sizeof(b->host))
-		return false;
-	*b = (struct meta_backup){.every_s = (uint32_t)every_s,
-				  .at_s = (uint32_t)at_s,
-				  .full_every = (uint32_t)full_every,
-				  .retain = (uint32_t)retain,
-				  .limit = (uint64_t)limit,
-				  .since = (uint64_t)since};
-	memcpy(b->folder, folder, strlen(folder));
-	memcpy(b->host, host, strlen(host));
-	return !xbd_uuid_parse(id, &b->id) && !xbd_uuid_parse(owner, &b->owner) &&
-	       decode_volumes(volumes, b);
+	return !meta_read(&schedule_schema, o, b, &(json_error_t){}) && *b->folder == '/';
 }
 
 static int decode_schedules(struct meta *m, const char *text, struct meta_backups *out)
@@ -55,7 +35,7 @@ static int decode_schedules(struct meta *m, const char *text, struct meta_backup
 	const json_t *list = json_object_get(o, "schedules");
 	bool is_valid = json_is_array(list) && json_array_size(list) <= META_BACKUPS_MAX;
 
-	if (meta_fields_strip(&meta_backups_schema, o, m->why, sizeof(m->why)) < 0)
+	if (meta_fields_strip(&schema, o, m->why, sizeof(m->why)) < 0)
 		return -XBD_EFORMAT;
 	if (is_valid && !(out->at = calloc(json_array_size(list) + 1, sizeof(*out->at))))
 		return meta_fail(m, -ENOMEM, "out of memory");
@@ -88,28 +68,6 @@ void meta_backups_free(struct meta_backups *all)
 	*all = (struct meta_backups){0};
 }
 
-static json_t *encode_uuid(const struct xbd_uuid *uuid)
-{
-	char text[XBD_UUID_TEXT];
-
-	xbd_uuid_text(uuid, text);
-	return json_string(text);
-}
-
-static json_t *encode_schedule(const struct meta_backup *b)
-{
-	json_t *volumes = json_array();
-
-	for (unsigned i = 0; i < b->n; i++)
-		json_array_append_new(volumes, encode_uuid(&b->at[i]));
-	return json_pack("{s:o, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "id",
-			 encode_uuid(&b->id), "folder", b->folder, "owner", encode_uuid(&b->owner),
-			 "host", b->host, "every_s", (json_int_t)b->every_s, "at_s",
-			 (json_int_t)b->at_s, "full_every", (json_int_t)b->full_every, "retain",
-			 (json_int_t)b->retain, "limit", (json_int_t)b->limit, "since",
-			 (json_int_t)b->since, "volumes", volumes);
-}
-
 int meta_backups_encode(struct meta *m, const struct meta_backups *all, char **text)
 {
 	json_t *list = json_array();
@@ -117,11 +75,12 @@ int meta_backups_encode(struct meta *m, const struct meta_backups *all, char **t
 
 	for (size_t i = 0; i < all->n; i++)
 		if (all->at[i].n)
-			err |= json_array_append_new(list, encode_schedule(&all->at[i]));
+			err |= json_array_append_new(list,
+						     meta_write(&schedule_schema, &all->at[i]));
 	*text = meta_dump(json_pack("{s:o, s:O*}", "schedules", list, "names", all->names));
 	if (err || !*text)
 		return meta_fail(m, -ENOMEM, "out of memory");
-	return meta_keep_stored_fields(m, META_KEY_BACKUPS, &meta_backups_schema, text);
+	return meta_keep_stored_fields(m, META_KEY_BACKUPS, &schema, text);
 }
 
 struct meta_backup *meta_backups_find(const struct meta_backups *all, const struct xbd_uuid *volume)

@@ -8,110 +8,30 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "control/meta/table.h"
 #include "sys/config/text.h"
 
 #define REQUIRED_MARK '!'
-#define NESTED_MAX    5
 
-struct meta_schema {
-	const char *key;	   /* in its parent, which has one such object or a list of them */
-	const char *identity;	   /* with another value in this field, it is another object */
-	const char *omitted;	   /* the value for which the encoder leaves the object out */
-	const char *const *fields; /* other than the nested ones */
-	const struct meta_schema *nested[NESTED_MAX];
-};
-
-#define FIELDS(...) ((const char *const[]){__VA_ARGS__, NULL})
-
-static const struct meta_schema members = {
-	.key = "members",
-	.identity = "node",
-	.fields = FIELDS("node", "store", "move"),
-};
-static const struct meta_schema shards = {
-	.key = "shards",
-	.identity = "id",
-	.fields = FIELDS("id"),
-	.nested = {&members},
-};
-static const struct meta_schema witness = {
-	.key = "witness",
-	.identity = "node",
-	.fields = FIELDS("node", "store", "move"),
-};
-static const struct meta_schema limits = {
-	.key = "limits",
-	.omitted = "{\"iops\": 0, \"bandwidth\": 0, \"burst_s\": 0}",
-	.fields = FIELDS("iops", "bandwidth", "burst_s"),
-};
-static const struct meta_schema schedules = {
-	.key = "schedules",
-	.identity = "every_s",
-	.fields = FIELDS("every_s", "retain", "since", "group"),
-};
-static const struct meta_schema origin = {
-	.key = "origin",
-	.identity = "id",
-	.fields = FIELDS("volume", "id", "snapshot"),
-};
-const struct meta_schema meta_volume_schema = {
-	.identity = "uuid",
-	.fields = FIELDS("name", "uuid", "gen", "size", "shard_blocks", "replicas", "table_no",
-			 "created", "mode", "min_copies", "thin", "book", "encrypted", "standbys",
-			 "class", "lacked_space" /* of 0.1.6: a put drops it */),
-	.nested = {&shards, &witness, &limits, &schedules, &origin},
-};
-const struct meta_schema meta_node_schema = {
-	.fields = FIELDS("name", "addr", "store", "witness", "blocks", "machine", "host", "rack",
-			 "zone", "drained", "class"),
-};
-static const struct meta_schema sites = {
-	.key = "sites",
-	.identity = "name",
-	.fields = FIELDS("name", "hosts", "identity", "port", "limit"),
-};
-const struct meta_schema meta_sites_schema = {.fields = FIELDS(NULL), .nested = {&sites}};
-static const struct meta_schema clients = {
-	.key = "clients",
-	.fields = FIELDS("name", "nqn", "secret", "addresses", "tls", "nbd", "since", "unconfirmed",
-			 "machine", "exposed_to"),
-};
+/* These records are read and written as JSON, so their schemas have only keys. */
+static const struct meta_schema clients = {META_FIELDS({"name"}, {"nqn"}, {"secret"}, {"addresses"},
+						       {"tls"}, {"nbd"}, {"since"}, {"unconfirmed"},
+						       {"machine"}, {"exposed_to"})};
 static const struct meta_schema grants = {
-	.key = "grants",
-	.fields = FIELDS("volume", "shared", "clients", "generations"),
-};
-const struct meta_schema meta_clients_schema = {.fields = FIELDS("serial"),
-						.nested = {&clients, &grants}};
-static const struct meta_schema backups = {
-	.key = "schedules",
-	.identity = "id",
-	.fields = FIELDS("id", "folder", "owner", "host", "every_s", "at_s", "full_every", "retain",
-			 "limit", "since", "volumes"),
-};
-const struct meta_schema meta_backups_schema = {.fields = FIELDS("names"), .nested = {&backups}};
-const struct meta_schema meta_cluster_schema = {.fields = FIELDS("format", "uuid", "next_shard")};
-const struct meta_schema meta_intent_schema = {.fields =
-						       FIELDS("name", "target", "number", "text")};
-const struct meta_schema meta_revision_schema = {.fields = FIELDS("revision")};
-const struct meta_schema meta_again_schema = {.fields = FIELDS("format", "next")};
-const struct meta_schema meta_forward_schema = {.fields = FIELDS("to", "done")};
+	META_FIELDS({"volume"}, {"shared"}, {"clients"}, {"generations"})};
+const struct meta_schema meta_clients_schema = {
+	META_FIELDS({"serial"}, {"clients", .nested = &clients}, {"grants", .nested = &grants})};
+const struct meta_schema meta_intent_schema = {
+	META_FIELDS({"name"}, {"target"}, {"number"}, {"text"})};
+const struct meta_schema meta_revision_schema = {META_FIELDS({"revision"})};
 const struct meta_schema meta_backup_schema = {
-	.fields = FIELDS("xbd-records", "records", "crc32c"),
-};
+	META_FIELDS({"xbd-records"}, {"records"}, {"crc32c"})};
 
-static bool is_plain_field(const struct meta_schema *s, const char *key)
+static const struct meta_field *find_field(const struct meta_schema *s, const char *key)
 {
-	for (const char *const *field = s->fields; *field; field++)
-		if (!strcmp(*field, key))
-			return true;
-	return false;
-}
-
-static const struct meta_schema *find_nested(const struct meta_schema *s, const char *key)
-{
-	for (size_t i = 0; i < NESTED_MAX && s->nested[i]; i++)
-		if (!strcmp(s->nested[i]->key, key))
-			return s->nested[i];
+	for (const struct meta_field *f = s->fields; f->key; f++)
+		if (!strcmp(f->key, key))
+			return f;
 	return NULL;
 }
 
@@ -142,16 +62,17 @@ struct walk {
 
 static void move_unknown(struct walk *w, const struct meta_schema *s, json_t *from, json_t *to);
 
-/* parent: the object that gets the field s->key, or NULL. */
-static void move_nested(struct walk *w, const struct meta_schema *s, json_t *from, json_t *parent)
+/* parent: the object that gets the field, or NULL. */
+static void move_nested(struct walk *w, const struct meta_field *f, json_t *from, json_t *parent)
 {
-	json_t *to = json_object_get(parent, s->key);
+	const struct meta_schema *s = f->nested;
+	json_t *to = json_object_get(parent, f->key);
 	bool is_omitted = parent && !to && s->omitted;
 	int before = w->unknown;
 
 	if (is_omitted) {
 		to = json_loads(s->omitted, 0, NULL);
-		if (json_object_set_new(parent, s->key, to)) {
+		if (json_object_set_new(parent, f->key, to)) {
 			w->is_out_of_memory = true;
 			return;
 		}
@@ -163,7 +84,7 @@ static void move_nested(struct walk *w, const struct meta_schema *s, json_t *fro
 	}
 	move_unknown(w, s, from, to);
 	if (is_omitted && w->unknown == before)
-		json_object_del(parent, s->key);
+		json_object_del(parent, f->key);
 }
 
 /* Takes the optional ones out of `from`; `to` gets them if it is the same object. The schema limits
@@ -178,12 +99,11 @@ static void move_unknown(struct walk *w, const struct meta_schema *s, json_t *fr
 		to = NULL;
 	json_object_foreach_safe(from, next, key, value)
 	{
-		const struct meta_schema *nested = find_nested(s, key);
+		const struct meta_field *f = find_field(s, key);
 
-		if (is_plain_field(s, key))
-			continue;
-		if (nested) {
-			move_nested(w, nested, value, to);
+		if (f) {
+			if (f->nested)
+				move_nested(w, f, value, to);
 		} else if (*key == REQUIRED_MARK) {
 			w->required = key;
 		} else {

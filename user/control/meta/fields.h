@@ -9,12 +9,11 @@
 
 #include <jansson.h>
 
-/* The known fields of one kind of JSON object. */
-struct meta_schema;
+struct meta_schema; /* table.h */
 
 extern const struct meta_schema meta_cluster_schema, meta_node_schema, meta_volume_schema,
 	meta_intent_schema, meta_again_schema, meta_forward_schema, meta_revision_schema,
-	meta_backup_schema, meta_sites_schema, meta_clients_schema, meta_backups_schema;
+	meta_backup_schema, meta_clients_schema;
 
 /* Removes the unknown fields. Returns their number, or -XBD_EFORMAT if one is required. */
 int meta_fields_strip(const struct meta_schema *s, json_t *record, char *why, size_t why_size);

@@ -8,6 +8,6 @@ lib_meta = static_library('xbd_meta', 'addresses.c', 'networks.c', 'volume_recor
     'http.c', 'intent.c',
     'follow.c', 'holder.c', 'intent_codec.c', 'last_copy.c', 'lock.c', 'meta.c',
     'move.c', 'origin.c', 'place.c', 'relay.c', 'revision.c', 'schedules.c', 'shard_ids.c', 'snapshot.c', 'settings.c',
-    'scan.c', 'sites.c', 'txn.c',
+    'scan.c', 'sites.c', 'table.c', 'txn.c',
     include_directories: inc, dependencies: [meta_deps, dep_curl])
 meta = declare_dependency(link_with: lib_meta, include_directories: inc, dependencies: meta_deps)

@@ -1,43 +1,28 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/meta/schedules.h"
 
-#include "base/uuid.h"
+#include "control/meta/table.h"
 #include "proto/history.h"
+
+const struct meta_schema meta_schedule_schema = {
+	META_FIELDS(
+		{"every_s", META_AT(meta_schedule, every_s), .min = 1, .max = META_EVERY_MAX_S},
+		{"retain", META_AT(meta_schedule, retain), .min = 1, .max = XBD_SNAPSHOTS_MAX - 1},
+		{"since", META_AT(meta_schedule, since)},
+		{"group", META_AT(meta_schedule, group), META_OPTIONAL}),
+	.identity = "every_s",
+	.wrong_keys = META_WRONG_SCHEDULES,
+	.wrong_value = META_WRONG_SCHEDULES,
+};
+static const struct meta_field all = {"", META_LIST(meta_schedules, at, n),
+				      .nested = &meta_schedule_schema};
 
 json_t *meta_schedules_encode(const struct meta_schedules *s)
 {
-	json_t *list = json_array();
-
-	for (const struct meta_schedule *at = s->at; at < s->at + s->n; at++) {
-		char group[XBD_UUID_TEXT];
-
-		xbd_uuid_text(&at->group, group);
-		json_array_append_new(list, json_pack("{s:I, s:I, s:I, s:s*}", "every_s",
-						      (json_int_t)at->every_s, "retain",
-						      (json_int_t)at->retain, "since",
-						      (json_int_t)at->since, "group",
-						      uuid_zero(&at->group) ? NULL : group));
-	}
-	return list;
+	return meta_write_field(&all, s);
 }
 
 bool meta_schedules_decode(const json_t *list, struct meta_schedules *s)
 {
-	if (!json_is_array(list) || json_array_size(list) > META_SCHEDULES_MAX)
-		return false;
-	for (s->n = 0; s->n < json_array_size(list); s->n++) {
-		json_int_t every_s, retain, since;
-		const char *group = NULL;
-
-		if (json_unpack(json_array_get(list, s->n), "{s:I, s:I, s:I, s?s}", "every_s",
-				&every_s, "retain", &retain, "since", &since, "group", &group) ||
-		    every_s < 1 || every_s > META_EVERY_MAX_S || retain < 1 ||
-		    retain >= XBD_SNAPSHOTS_MAX || since < 0)
-			return false;
-		s->at[s->n] = (struct meta_schedule){(uint32_t)every_s, (uint32_t)retain,
-						     (uint64_t)since};
-		if (group && xbd_uuid_parse(group, &s->at[s->n].group))
-			return false;
-	}
-	return true;
+	return !meta_read_field(&meta_schedule_schema, &all, (json_t *)list, s, &(json_error_t){});
 }

@@ -7,6 +7,10 @@
 
 #include "control/meta/meta.h"
 
+#define META_WRONG_SCHEDULES "schedules is not valid"
+
+extern const struct meta_schema meta_schedule_schema;
+
 json_t *meta_schedules_encode(const struct meta_schedules *s);
 bool meta_schedules_decode(const json_t *list, struct meta_schedules *s);
 

@@ -34,7 +34,7 @@ def healthy():
     page.wait_for("#events p", "xbd volume create backup")
     page.wait_for(NAMES, lambda names: names == ["vol0", "db", "backup"])
     page.wait_for("#volumes .chip", lambda nodes: nodes == ["node1", "node2", "node3"] * 3)
-    page.wait_for("#volumes .owner", lambda owners: owners == ["this host", "this host", "not exported"])
+    page.wait_for("#volumes .owner", lambda owners: owners == ["this host", "this host", "idle"])
     # The nodes are on other hosts.
     page.wait_for(".server li", lambda disks: len(disks) == 3 and all("% of" in d and "udp" in d for d in disks))
     page.wait_for(".key b", lambda values: len(values) == 8 and all(v[0] in "123456789" for v in values))

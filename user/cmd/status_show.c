@@ -181,7 +181,7 @@ static void volume_row(struct out *o, const struct volume_view *v)
 	const char *replicas = FORMAT("%u of %u replica%s in sync%s%s", v->complete, v->replicas,
 				      PLURAL(v->replicas), *owner ? ", owner " : "", owner);
 
-	OUT_ROW(o, v->name, volume_state_words[v->state], "", SIZE_CELL(v->size), "", "", "",
+	OUT_ROW(o, v->name, volume_state_text(v->state), "", SIZE_CELL(v->size), "", "", "",
 		v->state == VOLUME_UNKNOWN ? "" : replicas);
 }
 

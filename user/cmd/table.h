@@ -149,8 +149,8 @@ struct cmd_arg {
 	  "change the key of an encrypted volume", ARG("NAME", VOLUME))                            \
 	X(volume_prune_keys, "volume prune-keys", JSON, NULL,                                      \
 	  "remove the source's former keys from a received volume", ARG("NAME", VOLUME))           \
-	X(volume_rename, "volume rename", JSON, opts_unclosed,                                     \
-	  "rename a volume that is not exported", ARG("NAME", VOLUME), ARG("NEW-NAME", NONE))      \
+	X(volume_rename, "volume rename", JSON, opts_unclosed, "rename an idle volume",            \
+	  ARG("NAME", VOLUME), ARG("NEW-NAME", NONE))                                              \
 	X(volume_move, "volume move", JSON, opts_volume_move,                                      \
 	  "move a volume's replicas to another node", ARG("NAME", VOLUME), ARG("FROM-NODE", NODE), \
 	  ARG("TO-NODE", NODE))                                                                    \

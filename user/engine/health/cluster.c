@@ -17,6 +17,11 @@ const char *const volume_state_words[] = {[VOLUME_HERE] = "exported here",
 					  [VOLUME_UNREACHABLE] = "unreachable",
 					  [VOLUME_UNKNOWN] = "unknown"};
 
+const char *volume_state_text(enum volume_state state)
+{
+	return state == VOLUME_CLOSED ? "idle" : volume_state_words[state];
+}
+
 enum node_state node_state_of(const struct xbd_info *info, const struct xbd_uuid *store)
 {
 	if (info->flags & XBD_INFO_FAILED)

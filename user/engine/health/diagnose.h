@@ -91,6 +91,8 @@ enum volume_state {
 	VOLUME_UNKNOWN
 };
 extern const char *const volume_state_words[];
+/* For people. Programs compare the words, but the service offers a closed volume too. */
+const char *volume_state_text(enum volume_state state);
 
 struct volume_view {
 	char name[XBD_NAME_MAX + 1];

@@ -43,7 +43,8 @@ export function listVolumes(status, list, nodes) {
 		...v,
 		used: records.get(v.name)?.used,
 		shards: records.get(v.name)?.shards,
-		owner: v.owner_host || (v.state === 'exported here' ? 'this host' : v.owner ? servers.get(v.owner) ?? v.owner : v.state),
+		owner: v.owner_host || (v.state === 'exported here' ? 'this host' : v.owner ? servers.get(v.owner) ?? v.owner
+			: v.state === 'not exported' ? 'idle' : v.state),
 		isOpen: v.state === 'exported here' || !!v.owner,
 		nodes: listReplicas(records.get(v.name), exports.get(v.name), findings.get(v.name) ?? [], named),
 	})).sort((a, b) => compareNames(a.name, b.name));

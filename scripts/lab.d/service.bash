@@ -21,6 +21,26 @@ start_service() {
 	link_sockets "$1"
 	proc_start "$1" python3 -B "$tree/scripts/lab.d/unit.py" "$xbd" --config "$state/$1.conf" \
 		--run-dir "$(run_dir_of "$1")" --key-file "$(key_of "$1")" service run
+	[ "$guest" = off ] || start_guest "$1"
+}
+
+start_guest() {
+	local volume sockets=() end=$((SECONDS + 20))
+	for volume in vol0 $(other_volumes); do
+		sockets+=("$(run_dir_of "$1")/$volume.nbd")
+	done
+	add_packaged_settings
+	proc_stop "$1-guest"
+	proc_start "$1-guest" python3 -B "$tree/scripts/lab.d/guest.py" "${sockets[@]}"
+	# Of two hosts, either may be the owner: only a request moves the volume.
+	! is_up || [ ! -e "/run/netns/$(ns_of export2)" ] || return 0
+	[ "$1" = export ] || return 0
+	for volume in vol0 $(other_volumes); do
+		until [[ $(xbd_at "$1" status "$volume" --json 2>&1) =~ \"serving\":\ ?true ]]; do
+			[ $SECONDS -le $end ] || proc_failed "$1" "$volume is not served after 20 seconds" || return 1
+			sleep 0.03
+		done
+	done
 }
 
 count_service_starts() {

@@ -21,6 +21,7 @@ has_exited() {
 
 # A clean shutdown, unlike `lab kill`.
 stop_daemon() {
+	stop_guest "$1"
 	kill "$(cut -d ' ' -f 1 "$state/pid/$1")"
 	wait_until 60 has_exited "$1" || fail "$1 does not exit"
 }

@@ -43,16 +43,15 @@ skip() {
 	exit 77
 }
 
-# The tests are of single exports, unless they pass `--serve service`.
 lab() {
-	[ "$1" != up ] || set -- up --serve export "${@:2}"
 	"$tree/scripts/lab" --name "$lab_name" "$@"
 }
 
-# Start a lab with the given options of `lab up`; sets uri.
+# Start a lab with the given options of `lab up`; sets uri. Its idle guest keeps the volume open between a test's
+# clients, with its counters and resyncs.
 lab_up() {
 	local out dir=/run/xbd-lab/$lab_name
-	out=$(lab up "$@") || {
+	out=$(lab up --guest on "$@") || {
 		note "lab up $* failed"
 		return 1
 	}
@@ -64,6 +63,26 @@ lab_up() {
 # For tests of XDP, and of faults on that datapath: the packaged settings select it on a physical NIC, but not on a veth.
 lab_up_xdp() {
 	lab_up --prefer-xdp "$@"
+}
+
+# For tests that have not moved to the export service yet. A test of `xbd export` itself passes `--serve export`.
+lab_up_export() {
+	lab_up --serve export "$@"
+}
+
+# stop_guest HOST: a service that stops with a client leaves the volume open, for its next start.
+stop_guest() {
+	local name=$1-guest guest_pid
+	[ -e "/run/xbd-lab/$lab_name/pid/$name" ] || return 0
+	read -r guest_pid _ <"/run/xbd-lab/$lab_name/pid/$name"
+	grep -qs guest.py "/proc/$guest_pid/cmdline" || return 0
+	kill "$guest_pid"
+	wait_until 30 test ! -e "/proc/$guest_pid/exe" || fail "the guest does not exit"
+}
+
+# The process that has vol0 open: in the service, a worker.
+serving_pid() {
+	lab xbd export status vol0 --json | jq -e .pid
 }
 
 uri_of() {

@@ -134,9 +134,8 @@ static bool take_settings(struct work *w, const struct group *g)
 static void take_placeholder(struct work *w, const struct group *g)
 {
 	const struct meta_node *n = nodes_find(w->nodes, w->v->witness.node);
-	const struct xbd_uuid store = uuid_placeholder(&g->rec->witness);
 
-	if (n && GUARD(REBUILD_AWAITS_WITNESS, uuid_equal(&n->store, &store)))
+	if (n && GUARD(REBUILD_AWAITS_WITNESS, group_is_awaited(n, &g->rec->witness)))
 		w->v->witness.store = g->rec->witness;
 }
 

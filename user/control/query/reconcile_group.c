@@ -13,8 +13,7 @@ const struct holding *group_find_holding(const struct work *w, const struct grou
 	return NULL;
 }
 
-/* The name stands for a store that was down when the shard was created. */
-static bool is_awaited(const struct meta_node *n, const struct xbd_uuid *name)
+bool group_is_awaited(const struct meta_node *n, const struct xbd_uuid *name)
 {
 	const struct xbd_uuid store = uuid_placeholder(name);
 
@@ -25,7 +24,7 @@ struct meta_member group_make_member(const struct meta_node *n, const struct xbd
 {
 	struct meta_member m = node_member(n);
 
-	m.store = is_awaited(n, name) ? *name : m.store;
+	m.store = group_is_awaited(n, name) ? *name : m.store;
 	return m;
 }
 
@@ -37,7 +36,7 @@ const struct meta_node *group_find_node(const struct work *w, const struct group
 			return &w->nodes->node[h->node];
 	for (size_t i = 0; i < w->nodes->n; i++)
 		if (uuid_equal(&w->nodes->node[i].store, name) ||
-		    is_awaited(&w->nodes->node[i], name))
+		    group_is_awaited(&w->nodes->node[i], name))
 			return &w->nodes->node[i];
 	return NULL;
 }

@@ -43,5 +43,7 @@ bool group_fill_vacant(struct work *w, const struct group *g, struct meta_shard 
 bool group_check_members(struct work *w, const struct group *g, struct meta_shard *s);
 /* Follows a witness that was added, replaced or given up for a third replica since. */
 void group_check_witness(struct work *w, const struct group *g);
+/* The name stands for a store that was down when the shard was created. */
+bool group_is_awaited(const struct meta_node *n, const struct xbd_uuid *name);
 
 #endif

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """What benchmarks of labs share: a lab, a load, processor time, medians."""
 import argparse
+import functools
 import json
 import os
 import statistics
@@ -11,7 +12,7 @@ from typing import Any, ClassVar
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("XBD_BUILD", os.path.join(TREE, "build"))
-ENGINE = "user/fio/xbd-fio.so"  # in a build directory
+LIBRARY_ENGINE = "user/fio/engine.c"
 # An engine may do most of its work while it submits a request, which fio leaves out unless it is told.
 WHOLE_LATENCY = "--lat_percentiles=1"
 AREA_MB = 256  # of the volume, written before anything is measured
@@ -45,19 +46,40 @@ def run(*command: str) -> str:
     return done.stdout
 
 
+def build_commit(commit: str) -> str:
+    """A tree of that commit, built; kept below the build directory."""
+    sha = run("git", "-C", TREE, "rev-parse", "--verify", "--end-of-options", commit + "^{commit}").strip()
+    tree = os.path.join(BUILD, "against", sha[:12])
+    if not os.path.exists(os.path.join(tree, "build/user/cmd/xbdd")):
+        print(f"bench: building {commit} in {tree}", file=sys.stderr)
+        os.makedirs(tree, exist_ok=True)
+        archive = subprocess.run(["git", "-C", TREE, "archive", sha], capture_output=True, check=True).stdout
+        subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+        # Release 0.1.6 needs this flag: see scripts/common.bash.
+        run("env", f"CFLAGS=-fzero-init-padding-bits=all {os.environ.get('CFLAGS', '')}",
+            os.path.join(tree, "scripts", "build"), "--dir", os.path.join(tree, "build"), "--no-werror", "-Dtests=false")
+    return tree
+
+
+@functools.cache
+def build_engine(path: str) -> str | None:
+    """An engine for fio from this C file. fio's headers are not packaged, so this needs a Debian mirror once."""
+    source, engine = f"{BUILD}-fio", os.path.join(BUILD, "tests/bench", os.path.basename(path).removesuffix(".c") + ".so")
+    if subprocess.run([os.path.join(TREE, "scripts/fio-source"), source], check=False).returncode:
+        print(f"bench: {path} needs fio's source", file=sys.stderr)
+        return None
+    run("cc", "-O2", "-shared", "-fPIC", "-D_GNU_SOURCE", "-Wall", "-Werror", "-include", f"{source}/config-host.h",
+        "-isystem", source, f"-I{TREE}/include", "-o", engine, os.path.join(TREE, path),
+        *[f"-L{BUILD}/user/serve/lib", "-lxbd"] * (path == LIBRARY_ENGINE))
+    return engine
+
+
 class Target:
     """What fio can put a load on: the words of its command line that name a volume."""
 
     def __init__(self, label: str, fio_words: list[str]) -> None:
         self.label = label
         self.fio_words = fio_words
-
-    def cpu(self) -> Row:
-        """Processor time of single hosts, where it is known."""
-        return {}
-
-    def counters(self) -> Row:
-        return {}
 
 
 class Lab(Target):
@@ -66,26 +88,21 @@ class Lab(Target):
     running: ClassVar[list["Lab"]] = []
 
     def __init__(self, name: str, label: str, transport: str, mtu: int, nodes: int = 3,
-                 backing: str | None = None, export_set: str = "", level: str = "mac",
-                 tree: str = TREE, disks: int = 1, size_mb: int = AREA_MB, replicas: int = 0,
+                 backing: str | None = None, export_set: str = "",
+                 tree: str = TREE, size_mb: int = AREA_MB,
                  options: Collection[str] = (), programs: str = "", is_sparse: bool = False) -> None:
         """programs: a build directory to use instead of the tree's own."""
         self.name = f"bench{os.getpid()}{name}"
         self.tree, self.programs, self.is_sparse = tree, programs, is_sparse
         Lab.running.append(self)
-        if transport == "tc":
-            transport, export_set = "udp", 'transport = "xdp"; ' + export_set
-        up = ["up", "--serve", "export", "--disks", str(disks), "--nodes", str(nodes), "--size", f"{size_mb}M",
-              "--mtu", str(mtu), "--transport", transport, "--export-set", export_set, "--level", level, *options]
-        if replicas:
-            up += ["--replicas", str(replicas)]
+        up = ["up", "--serve", "export", "--nodes", str(nodes), "--size", f"{size_mb}M",
+              "--mtu", str(mtu), "--transport", transport, "--export-set", export_set, *options]
         if backing:
             up += ["--backing", backing]
         uri = self.run(*up).strip().split("\n")[-1].removeprefix("uri: ")
         super().__init__(label, ["fio", "--ioengine=nbd", f"--uri={uri}"])
         status = json.loads(self.run("status", "--json"))
         self.pids: dict[str, int] = {h["name"]: h["pid"] for h in status["hosts"]}
-        self.mode: str = self.stats("1" if disks == 1 else "1-1").get("net", {}).get("mode", "?")  # the nodes' way of receiving
 
     def run(self, *words: str) -> str:
         return run(*self.command(), *words)
@@ -98,14 +115,20 @@ class Lab(Target):
         return ["env", f"XBD_BUILD={self.build()}", *["XBD_LAB_SPARSE=1"] * self.is_sparse,
                 os.path.join(self.tree, "scripts", "lab"), "--name", self.name]
 
+    def library_fio(self) -> list[str]:
+        """fio on the exporting host, with the libxbd of the lab's build."""
+        return ["nsenter", f"--net=/run/netns/xbdlab-{self.name}-export", "env", f"LD_LIBRARY_PATH={self.build()}/user/serve/lib", "fio"]
+
+    def library_job(self, volume: str) -> list[str]:
+        """No export may have the volume open."""
+        engine = build_engine(LIBRARY_ENGINE) or sys.exit(1)
+        return [f"--ioengine=external:{engine}", f"--volume={volume}", f"--conf={self.config()}"]
+
     def library_words(self) -> list[str]:
-        """fio with the engine for libxbd, in the place of an export that was ended."""
-        engine = os.path.join(self.build(), ENGINE)
-        if not os.path.exists(engine):
-            sys.exit("bench: fio has no engine for xbd: scripts/fio-source build-fio; "
-                     "scripts/build -Dfio=$PWD/build-fio")
-        return ["nsenter", f"--net=/run/netns/xbdlab-{self.name}-export", "fio", f"--ioengine=external:{engine}",
-                "--volume=vol0", f"--conf=/run/xbd-lab/{self.name}/xbd.conf"]
+        return [*self.library_fio(), *self.library_job("vol0")]
+
+    def config(self) -> str:
+        return next(filter(os.path.exists, (f"/run/xbd-lab/{self.name}/{name}.conf" for name in ("packaged", "xbd"))))
 
     def stats(self, host: str) -> dict[str, Any]:
         stats: dict[str, Any] = json.loads(self.run("stats", host, "--json"))
@@ -117,21 +140,6 @@ class Lab(Target):
         with open(f"/proc/{pid}/stat", encoding="ascii") as f:
             fields = f.read().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) * TICK_US
-
-    def cpu(self) -> Row:
-        used = {"export": 0.0, "nodes": 0.0}
-        for host, pid in self.pids.items():
-            used["export" if host == "export" else "nodes"] += self.process_us(pid)
-        return used
-
-    def counters(self) -> Row:
-        """Packets and system calls of all daemons so far."""
-        sums: Row = {"tx_packets": 0, "tx_calls": 0, "wakeups": 0}
-        for host in self.pids:
-            net = self.stats(host).get("net", {})
-            for name in sums:
-                sums[name] += net.get(name, 0)
-        return sums
 
     @classmethod
     def all_down(cls) -> None:

@@ -34,8 +34,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
-from bench_lab import BUILD, TREE, Lab, Options, Row, choose_names, run
-from compare_bench import build_commit
+from bench_lab import BUILD, TREE, Lab, Options, Row, build_commit, choose_names, run
 
 WORKLOADS = {  # kind, bytes, depth, requests
     "randwrite-4k-qd1": ("w", 4096, 1, 1024),

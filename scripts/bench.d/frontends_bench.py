@@ -7,7 +7,7 @@ Usage: scripts/bench frontends [--rounds N] [--seconds S] [--way LIST] [--json] 
   --rounds N      rounds of each workload; figures are medians (default: 5)
   --seconds S     approximate duration of each run (default: 3)
   --way LIST      (default: all)
-                    library   fio with xbd's engine; see scripts/bench library --help
+                    library   fio with xbd's engine for libxbd
                     vhost     qemu-img bench of Debian 13, by libblkio; it is downloaded first
                     daemon    the same client, and qemu-storage-daemon between it and xbd's NBD
                     nbd       fio with its NBD engine

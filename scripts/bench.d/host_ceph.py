@@ -47,13 +47,12 @@ def find_version() -> str:
 class Ceph(Peer):
     """A monitor on host 1 and an OSD on each host."""
 
-    def __init__(self, layout: Layout, mtu: int, options: list[str], backing: str) -> None:
-        lab = start_lab(f"Ceph {find_version()}", layout, mtu, [*options, "--backing", backing], BUILD,
-                        size_mb=DISK_MB, is_sparse=True)
+    def __init__(self, layout: Layout, backing: str) -> None:
+        lab = start_lab(f"Ceph {find_version()}", layout, BUILD, backing=backing, size_mb=DISK_MB, is_sparse=True)
         super().__init__(lab, layout)
         self.home = f"{self.state}/ceph"
         self.config = f"{self.home}/ceph.conf"
-        self.environment = [f"CEPH_CONF={self.config}"]
+        self.fio = [*self.on("1"), "env", f"CEPH_CONF={self.config}", "fio"]
         self.start_monitor()
         for host in self.devices:
             self.start_osd(host)

@@ -32,6 +32,9 @@ class Load(NamedTuple):
     rate: int = 0  # requests a second on each volume, at random times; 0 = no limit
 
 
+IDLE = Load("read", 4, 0)
+
+
 class Client(abc.ABC):
     """A connection to a volume. Each request in flight has a slot, from 0 to the depth."""
 

@@ -30,12 +30,12 @@ class Vitastor(Peer):
     """etcd on host 1 and an OSD on each host, with the default of no data checksums. The placement is written as
     its monitor would write it, because the monitor needs Node.js and takes no part in I/O."""
 
-    def __init__(self, layout: Layout, mtu: int, options: list[str], backing: str, directory: str) -> None:
+    def __init__(self, layout: Layout, backing: str, directory: str) -> None:
         self.programs = find_programs(directory)
         usage = subprocess.run([self.programs["vitastor-osd"], "--help"], capture_output=True, text=True, check=False).stdout
         version = re.search(r"\d+\.\d+\.\d+", usage)
-        super().__init__(start_lab(f"Vitastor {version[0] if version else ''}".strip(), layout, mtu,
-                                   [*options, "--backing", backing], BUILD, size_mb=DISK_MB, is_sparse=True), layout)
+        super().__init__(start_lab(f"Vitastor {version[0] if version else ''}".strip(), layout, BUILD,
+                                   backing=backing, size_mb=DISK_MB, is_sparse=True), layout)
         self.config = f"{self.state}/vitastor.conf"
         # Its settings for disks without a volatile write cache.
         Path(self.config).write_text(json.dumps({"etcd_address": ETCD, "osd_network": "198.18.0.0/24",

@@ -37,8 +37,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from bench_lab import BUILD, TREE, Options, Row, choose_names, run
-from compare_bench import build_commit
+from bench_lab import BUILD, TREE, Options, Row, build_commit, choose_names, run
 from instructions_profile import Blocks, by_function, kernel_symbols, print_profile, process_symbols
 
 WORKLOADS = {  # fio's --rw, KiB, depth, requests that are counted

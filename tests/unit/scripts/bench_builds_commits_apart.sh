@@ -15,7 +15,7 @@ git init -q
 git add .
 git -c user.name=test -c user.email=test@localhost commit -qm empty
 
-tree=$(XBD_BUILD=$tmp/mine PYTHONPATH=scripts/bench.d python3 -c 'import compare_bench; print(compare_bench.build_commit("HEAD"))')
+tree=$(XBD_BUILD=$tmp/mine PYTHONPATH=scripts/bench.d python3 -c 'import bench_lab; print(bench_lab.build_commit("HEAD"))')
 if [ ! -e "$tree/build/build.ninja" ] || [ -e "$tmp/mine/build.ninja" ]; then
 	echo "FAIL: built in $(find "$tmp" -name build.ninja -printf '%h ')" >&2
 	exit 1

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-TIDY_BASELINE = "a390df138afc2390dbe5b98e29c1697c8926fe80"  # all of it has passed clang-tidy and shellcheck
+TIDY_BASELINE = "5a142837cbf516ba838d0acdd9f75ca757709e43"  # all of it has passed clang-tidy and shellcheck
 BASELINE_AGE_MAX = 100  # commits
 
 

@@ -75,7 +75,8 @@ def run_once() -> int:
         ended, code = os.waitpid(pid, os.WNOHANG)
         status = code if ended else None
     with contextlib.suppress(ProcessLookupError):
-        os.killpg(pid, signal.SIGTERM)
+        # As RestartKillSignal= of xbd-export@.
+        os.killpg(pid, signal.SIGINT if "export" in sys.argv and signal.SIGTERM not in wishes else signal.SIGTERM)
     status = os.waitpid(pid, 0)[1] if status is None else status
     while is_group_running(pid):
         time.sleep(0.01)

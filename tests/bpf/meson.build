@@ -55,11 +55,3 @@ foreach t : [['xdp', 'xdp-rungs-and-traces', slow], ['vlan', 'xdp-vlan-tags', []
         link_args: net_wraps.get(t[0], []),
         dependencies: [net, dep_cmocka, dep_bpf]), is_parallel: false, timeout: 180, suite: ['net'] + t[2])
 endforeach
-
-# For scripts/bench.
-executable('tag-cost', 'tag_cost.c', include_directories: inc)
-wire_obj = custom_target('wire', input: 'wire.bpf.c', output: 'wire.bpf.o', depfile: 'wire.bpf.d',
-    command: bpf_command)
-wire_skel = custom_target('wire_skel', input: wire_obj, output: 'wire.skel.h',
-    command: [bpftool, 'gen', 'skeleton', '@INPUT@', 'name', 'wire'], capture: true)
-executable('xbd-wire', 'wire.c', wire_skel, include_directories: inc, dependencies: dep_bpf)

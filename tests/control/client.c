@@ -2,7 +2,6 @@
 /* The front end of every export. Its one client writes unique values, and checks what it reads. */
 #include "base/error.h"
 #include "serve/export/frontend.h"
-#include "serve/frontend/nbd/server.h"
 #include "sim.h"
 #include "volume/volume.h"
 
@@ -35,7 +34,7 @@ struct command *client_start(unsigned host, struct model_volume *v, struct model
 	const char *name = snapshot ? model_snapshot_name(snapshot) : model_name(v);
 	struct command *c = command_start(host, format("export %s %s", name, options));
 
-	c->is_daemon = true;
+	c->is_daemon = c->has_client = true;
 	c->volume = v;
 	c->snapshot = snapshot;
 	c->only_reads = snapshot;
@@ -220,7 +219,7 @@ static int create(void *state, const struct frontend_args *args)
 
 	k->command = self->command;
 	k->volume_task = args->task;
-	k->blk = args->conf && !args->only_adopts && !self->command->port ? args->blk : NULL;
+	k->blk = self->command->has_client ? args->blk : NULL;
 	return 0;
 }
 
@@ -283,13 +282,3 @@ REPLACE_DATA(ublk_frontend) = {.state_bytes = sizeof(struct client),
 			       .get_stats = get_stats,
 			       .add_status = add_nothing,
 			       .add_stats = add_nothing};
-
-/* The NBD server is real, but only the export service and --tcp give it clients. */
-REPLACE(int, nbd_server_open, struct nbd_server **out, struct loop *l, struct blk *blk,
-	const struct nbd_server_config *cfg, char *why)
-{
-	struct nbd_server_config adopting = *cfg;
-
-	adopting.only_adopts = !cfg->tcp;
-	return REAL(nbd_server_open)(out, l, blk, &adopting, why);
-}

@@ -56,7 +56,7 @@ static void run(void *state)
 
 static int create(void *state, const struct frontend_args *args)
 {
-	struct port *p = *(struct port **)state = args->conf ? self->command->port : NULL;
+	struct port *p = *(struct port **)state = self->command->port;
 
 	if (p) {
 		p->blk = args->blk;

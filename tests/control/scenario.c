@@ -241,6 +241,10 @@ void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without)
 	sim.features |= (uint64_t)(seed % 4 == 0) << WITH_DISKS;
 	if (with >> WITH_SERVICE & 1) /* its model knows neither */
 		without |= 1ull << FAULT_restore | 1ull << FAULT_full;
+	if (with >> WITH_SERVICE & 1 && seed % 4 == 1) /* exports with a service of their own */
+		sim.features = (sim.features | 1ull << DO_export) &
+			       ~(1ull << DO_delete | 1ull << DO_rename | 1ull << DO_view |
+				 1ull << DO_standby);
 	if (with >> WITH_BACKUPS & 1) /* it moves the clocks itself */
 		without |= 1ull << FAULT_skew;
 	sim.features = ((sim.features & ~(1ull << WITH_MIRROR)) | with) & ~without;

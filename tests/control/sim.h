@@ -131,6 +131,7 @@ struct command {
 	/* The client of an export works in rounds: it reads all blocks, and may write them. */
 	unsigned rounds_wanted, rounds_done;
 	bool only_reads, exits_when_done, is_connected;
+	bool has_client; /* that of client.c */
 	bool is_program; /* opens its volume as libxbd does */
 	int client_error;
 	struct port *port; /* of an export in mirror/ or script/ */

@@ -71,6 +71,7 @@ system_tests = [
     ['full', 700, ['packages'], 'a_lost_witness_is_replaced'],
     ['full', 300, ['packages', 'releases'], 'packages_are_upgraded_under_load'],
     ['full', 1600, ['packages', 'releases'], 'a_managed_cluster_is_upgraded'],
+    ['full', 1600, ['packages', 'releases'], 'units_are_upgraded_under_load'],
     ['full', 1600, ['packages', 'releases'], 'a_released_pair_becomes_three'],
     ['full', 600, ['alone'], 'the_demo_works', '../../scripts/demo', []],
     ['default', 300, [], 'bad_usage_is_explained'],

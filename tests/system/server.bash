@@ -109,7 +109,7 @@ server_install() {
 		(outside $n xbd store format "$machines/store$n" >/dev/null)
 	done
 	nodes_start
-	type_from by-hand 'xbd volume create .* --export'
+	type_from exports 'xbd volume create .* --export'
 	type_from getting-started 'systemctl enable --now xbd-map'
 }
 

@@ -69,8 +69,10 @@ static int check_export(struct cluster *cl)
 		err = text_addr(e->tcp, NBD_PORT, &tcp, NULL, cl->why, sizeof(cl->why));
 	if (err)
 		return err;
-	err = client_access_plan(&clients, e, *e->tcp ? &tcp : NULL,
-				 *e->tcp && !*e->unix_socket ? NULL : path, what, sizeof(what));
+	err = client_access_plan(&clients, e, *e->tcp ? &tcp : NULL, what, sizeof(what));
+	if (*e->tcp && !*e->unix_socket)
+		path = *e->vhost_user ? e->vhost_user : NULL;
+	err = err ?: client_access_plan_unix(&(struct unix_access){0}, e, path, what, sizeof(what));
 	client_access_free(&clients);
 	return err ? cluster_fail(cl, -XBD_ECONFIG, "export: %s", what) : 0;
 }

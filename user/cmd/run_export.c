@@ -4,10 +4,12 @@
 
 #include "cmd/cli.h"
 #include "control/commit/commit.h"
-#include "control/query/look_up.h"
+#include "control/query/service.h"
 #include "ops/clients/publish.h"
+#include "ops/pin.h"
 #include "ops/volume/lost_parents.h"
-#include "serve/export/worker.h"
+#include "serve/service/service.h"
+#include "sys/io/process.h"
 
 #define EXIT_DELETED 6 /* the unit does not restart after it */
 
@@ -16,34 +18,8 @@ struct start {
 	struct cli *c;
 	const char *lost; /* nodes whose disks are gone for good */
 	struct volume_plan *plan;
+	bool was_pinned, is_gone; /* in the host's service; its volume has been deleted since */
 };
-
-/* The nodes may concern only its deleted parents, and then the plan stays as it is. */
-static int plan_without_lost(struct cluster *cl, struct volume_plan *p, const char *list)
-{
-	AUTO(copies) copies = {0};
-	AUTO(nodes) nodes = {0};
-	AUTO(nodes) lost = {0};
-	int err = lost_parents_declare(cl, &p->v, list) ?: nodes_load(cl, &nodes);
-	uint8_t any = 0;
-	uint64_t gen;
-
-	err = err ?: lost_parse(cl, &nodes, list, &lost) ?: copies_ask(&copies, cl, &nodes, &p->v);
-	err = err ?: lost_check_missing(&copies, cl, &lost);
-	if (err)
-		return err;
-	gen = lost_next_generation(&copies);
-	for (uint32_t i = 0; i < p->v.nshards; i++) {
-		p->shards[i].lost = lost_find_slots(&lost, &p->v, i);
-		any |= p->shards[i].lost;
-	}
-	for (uint32_t i = 0; any && i < p->v.nshards; i++) {
-		p->shards[i].rec.gen = gen;
-		p->shards[i].raises_gen = true;
-		p->shards[i].after = lost_choose_epoch(&copies, i, p->shards[i].lost, gen);
-	}
-	return 0;
-}
 
 static int declare_lost(void *ctx)
 {
@@ -55,33 +31,15 @@ static int declare_lost(void *ctx)
 	return err ? log_failed(err, "--lost", cl->why) : 0;
 }
 
-/* A deleted volume serves no clients, so the command ends afterwards: 1 = it was one. */
-static int declare_without_clients(struct cli *c, const char *list)
-{
-	struct cluster *cl = &c->cluster;
-	AUTO(meta_volume) v = {0};
-	int err = cluster_get_volume(cl, c->line.arg[0], &v);
-
-	if (!err && meta_is_hidden(&v))
-		return lost_parents_declare(cl, &v, list) ?: 1;
-	err = err ? 0 : lost_open_damaged(cl, &v, list);
-	cluster_close(cl);
-	return err;
-}
-
-static void print_note(void *ctx, const char *text)
-{
-	cli_note("%s", text);
-}
-
-static void log_note(void *ctx, const char *text)
-{
-	log_warn("%s", text);
-}
-
 static void print_refusal(void *ctx, int err, const char *why)
 {
-	cli_error(((struct start *)ctx)->c, err, "%s", why);
+	struct start *s = ctx;
+
+	s->is_gone = s->was_pinned && err == -XBD_ENOTFOUND;
+	if (s->is_gone)
+		log_info("the volume was deleted or renamed");
+	else
+		cli_error(s->c, err, "%s", why);
 }
 
 static int prepare_plan(void *ctx, struct volume_plan *p)
@@ -95,84 +53,81 @@ static int prepare_plan(void *ctx, struct volume_plan *p)
 		err = cluster_fail(cl, -EINVAL, "--volume-key-command: volume %s is not encrypted",
 				   p->v.name);
 	else if (s->lost)
-		err = cluster_open(cl, false) ?: plan_without_lost(cl, p, s->lost);
+		err = cluster_open(cl, false) ?: lost_adapt_plan(cl, p, s->lost);
 	cluster_close(cl);
 	return cli_result(s->c, err);
 }
 
-static struct worker_request read_request(const struct cli *c, const char *name)
+static struct pin read_pin(const struct cli *c)
 {
-	return (struct worker_request){
-		.name = name,
-		.waits = cmd_opt(&c->line, "wait"),
-		.stands_by = cmd_opt(&c->line, "standby"),
-		.takes_over = cmd_opt(&c->line, "take-over"),
-		.read_only = cmd_opt(&c->line, "read-only"),
-		.export_name = cmd_opt(&c->line, "name"),
-		.declares_lost = cmd_opt(&c->line, "lost"),
-	};
+	return (struct pin){.waits = cmd_opt(&c->line, "wait"),
+			    .stands_by = cmd_opt(&c->line, "standby"),
+			    .takes_over = cmd_opt(&c->line, "take-over"),
+			    .read_only = cmd_opt(&c->line, "read-only"),
+			    .export_name = cmd_opt(&c->line, "name")};
 }
 
 int cli_check_exports(struct cli *c)
 {
+	const struct pin pin = read_pin(c);
 	char why[WORKER_WHY_MAX];
 
 	for (unsigned i = 0; i < c->line.nargs; i++) {
-		struct worker_request r = read_request(c, c->line.arg[i]);
-
-		if (worker_check_request(&r, why))
+		if (service_check_pin(c->line.arg[i], &pin, why))
 			return cli_usage(c, "%s", why);
 		for (unsigned k = 0; k < i; k++)
-			if (!strcmp(c->line.arg[k], r.name))
-				return cli_usage(c, "volume %s is named twice", r.name);
+			if (!strcmp(c->line.arg[k], c->line.arg[i]))
+				return cli_usage(c, "volume %s is named twice", c->line.arg[i]);
 	}
 	return 0;
 }
 
-/* An export must start without the metadata, too. Its own look-up reports the other errors. */
-static void prepare_tcp(struct cli *c, const struct worker_request *r)
+/* The host's service makes a standby of each volume, and ignores what names one socket or port. */
+static bool fits_service(const struct cli *c)
 {
-	struct cluster cl = {.conf = &c->conf, .command = c->cluster.command};
-	AUTO(meta_volume) v = {0};
-	bool lacks_book;
+	const struct conf_export *e = &c->conf.export;
 
-	if (!*c->conf.export.tcp || r->read_only || strchr(r->name, '@'))
-		return;
-	lacks_book = !volume_look_up(&cl, r->name, LOOK_UP_QUICK_MS, &v) && !v.has_book;
-	cluster_close(&cl); /* it may be a cached copy */
-	if (lacks_book && (cluster_open(&cl, false) || volume_allow_remote_writers(&cl, &v)))
-		log_warn("only this host will know the fenced TCP clients, because the metadata "
-			 "cannot be changed: %s; run this export once with write access to it",
-			 cl.why);
-	cluster_close(&cl);
+	for (const struct cmd_value *v = c->line.value; v < c->line.value + c->line.nvalues; v++)
+		if (!strstr(" wait standby quiet config run-dir ", FORMAT(" %s ", v->opt->name)))
+			return false;
+	return !strchr(c->line.arg[0], '@') && !*e->tcp &&
+	       !service_names_one_socket(e->unix_socket) &&
+	       !service_names_one_socket(e->vhost_user);
 }
 
-static int export_one(struct cli *c)
+static int export_volume(struct cli *c, struct service_own_config *cfg)
 {
 	struct start s = {c, cmd_opt(&c->line, "lost")};
-	const struct worker_hooks hooks = {print_note, print_refusal, prepare_plan,
-					   s.lost ? declare_lost : NULL};
-	struct worker_request r = read_request(c, c->line.arg[0]);
+	const char *name = c->line.arg[0];
 	char label[XBD_NAME_MAX + 1], why[WORKER_WHY_MAX];
-	int err = s.lost ? declare_without_clients(c, s.lost) : 0;
-	struct worker *w;
+	struct pin *pin = &cfg->pin;
+	int err;
 
-	if (err)
+	if (worker_check_name(name, why))
+		return cli_error(c, -EINVAL, "%s", why);
+	if (s.lost && pin->stands_by)
+		return cli_usage(c, "give --standby or --lost, not both");
+	if (s.lost && strchr(name, '@'))
+		return cli_usage(c, "--lost does not apply to a snapshot, which has no owner");
+	if (s.lost && (err = lost_prepare(&c->cluster, name, s.lost, pin->waits)))
 		return err < 0 ? cli_result(c, err) : CMD_OK;
-	r.hooks = &hooks;
-	r.ctx = &s;
-	view_plan_label(r.name, label);
-	log_open(LOG_EXPORT, label, cmd_opt(&c->line, "quiet") != NULL);
-	prepare_tcp(c, &r);
-	if (r.waits)
-		c->cluster.note = log_note;
-	err = worker_new(&w, &(struct worker_config){.conf = &c->conf});
-	if (!err && (err = worker_add(w, &r, why)))
-		cli_error(c, err, "%s", why);
-	err = err ?: worker_run(w);
-	worker_free(w);
-	c->cluster.note = NULL;
-	if (err == -EIDRM)
+	view_plan_label(name, label);
+	log_open(LOG_EXPORT, label, cfg->quiet);
+	if (*c->conf.export.tcp && !pin->read_only && !strchr(name, '@'))
+		volume_prepare_tcp(&c->cluster, name);
+	pin->takes_over |= s.lost != NULL;
+	s.was_pinned = (pin->waits || pin->stands_by) && fits_service(c) &&
+		       pin_keep(&c->cluster, name, pin->stands_by);
+	if (process_is_stopping())
+		return CMD_OK;
+	/* The unit of a deleted volume must not block the boot: it fails and retries. */
+	pin->needs_record = s.was_pinned || getenv("NOTIFY_SOCKET");
+	pin->ctx = &s;
+	pin->refuse = print_refusal;
+	pin->prepare = prepare_plan;
+	pin->before_opening = s.lost ? declare_lost : NULL;
+	err = service_run_own(cfg);
+	if (err == -EIDRM || s.is_gone)
 		return getenv("NOTIFY_SOCKET") ? EXIT_DELETED : CMD_OK;
 	return err && err != -EMEDIUMTYPE ? CMD_FAILED : CMD_OK;
 }
@@ -181,7 +136,7 @@ static int check_many(struct cli *c)
 {
 	static const char *const for_one[] = {"name", "lost"};
 	static const char *const for_each[] = {"wait", "standby", "take-over", "read-only"};
-	char why[WORKER_WHY_MAX];
+	const struct conf_export *e = &c->conf.export;
 
 	for (size_t i = 0; i < sizeof(for_one) / sizeof(for_one[0]); i++)
 		if (cmd_opt(&c->line, for_one[i]))
@@ -193,43 +148,36 @@ static int check_many(struct cli *c)
 					 for_each[i]);
 	if (c->line.nargs > WORKER_VOLUMES_MAX)
 		return cli_usage(c, "a worker serves at most %u volumes", WORKER_VOLUMES_MAX);
-	return worker_check_settings(&c->conf, why) ? cli_usage(c, "%s", why) : 0;
-}
-
-static int export_many(struct cli *c)
-{
-	const struct worker_config cfg = {.conf = &c->conf,
-					  .is_for_many = true,
-					  .name = cmd_opt(&c->line, "worker"),
-					  .quiet = cmd_opt(&c->line, "quiet")};
-	bool lacks_volume = false;
-	char why[WORKER_WHY_MAX];
-	struct worker *w;
-	int err = check_many(c);
-
-	if (err)
-		return err;
-	log_open(LOG_WORKER, cfg.name ?: "", cfg.quiet);
-	err = worker_new(&w, &cfg);
-	for (unsigned i = 0; !err && i < c->line.nargs; i++) {
-		struct worker_request r = read_request(c, c->line.arg[i]);
-
-		if (worker_check_name(r.name, why) || worker_add(w, &r, why)) {
-			log_warn("%s", why);
-			lacks_volume = true;
-		}
-	}
-	err = err ?: worker_run(w);
-	worker_free(w);
-	return err || lacks_volume ? CMD_FAILED : CMD_OK;
+	if (*e->tcp)
+		return cli_usage(c, "--tcp (export.tcp) is the port of one volume: export that "
+				    "volume by itself");
+	if (!service_names_one_socket(e->unix_socket) && !service_names_one_socket(e->vhost_user))
+		return 0;
+	return cli_usage(
+		c,
+		"%s names one socket: for several volumes, give a directory that ends in a "
+		"slash, such as %s/",
+		service_names_one_socket(e->unix_socket) ? "--unix (export.unix)"
+							 : "--vhost-user (export.vhost_user)",
+		c->conf.run_dir);
 }
 
 int cmd_export(struct cli *c)
 {
-	bool is_named = cmd_opt(&c->line, "worker");
+	struct service_own_config cfg = {.conf = &c->conf,
+					 .volumes = c->line.arg,
+					 .nvolumes = c->line.nargs,
+					 .pin = read_pin(c),
+					 .name = cmd_opt(&c->line, "worker"),
+					 .quiet = cmd_opt(&c->line, "quiet")};
+	int err;
 
-	if (!c->line.nargs && !is_named)
+	if (!c->line.nargs && !cfg.name)
 		return cli_usage(c, "VOLUME is missing");
-	return cli_check_exports(c)
-		       ?: (c->line.nargs == 1 && !is_named ? export_one : export_many)(c);
+	cfg.is_for_many = cfg.name || cfg.nvolumes > 1;
+	err = cli_check_exports(c) ?: cfg.is_for_many ? check_many(c) : 0;
+	if (err || !cfg.is_for_many)
+		return err ?: export_volume(c, &cfg);
+	log_open(LOG_WORKER, cfg.name ?: "", cfg.quiet);
+	return service_run_own(&cfg) ? CMD_FAILED : CMD_OK;
 }

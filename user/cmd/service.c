@@ -6,5 +6,5 @@
 
 int cmd_service_run(struct cli *c)
 {
-	return cli_check_exports(c) ?: service_run(&c->conf) ? CMD_FAILED : CMD_OK;
+	return service_run(&c->conf) ? CMD_FAILED : CMD_OK;
 }

@@ -14,10 +14,8 @@
 struct change {
 	struct cli *c;
 	json_t *workers; /* as from workers_list(); only without --worker */
-	json_t *begun;	 /* the worker's name, by volume */
 	json_t *results;
 	struct deadline deadline;
-	int status;
 };
 
 /* The only worker, or with `volume` the only one that has it. NULL with cl->why and *err. */
@@ -56,47 +54,6 @@ static const char *choose_worker(struct change *ch, const char *volume, int *err
 	return n == 1 ? found : NULL;
 }
 
-static int begin_change(struct change *ch)
-{
-	struct cli *c = ch->c;
-	char why[WORKER_WHY_MAX];
-
-	ch->begun = json_object();
-	ch->results = json_array();
-	for (unsigned i = 0; i < c->line.nargs; i++)
-		if (worker_check_name(c->line.arg[i], why))
-			return cli_usage(c, "%s", why);
-	if (cli_check_exports(c))
-		return CMD_USAGE;
-	return cmd_opt(&c->line, "worker") ? 0
-					   : cli_result(c, workers_list(&c->cluster, &ch->workers));
-}
-
-static int end_change(struct change *ch)
-{
-	if (!ch->status)
-		ch->status = cli_pack(ch->c, "{s:O}", "volumes", ch->results);
-	json_decref(ch->workers);
-	json_decref(ch->begun);
-	json_decref(ch->results);
-	return ch->status;
-}
-
-/* One volume's failure does not keep the others from their change. */
-static void note_result(struct change *ch, int err)
-{
-	ch->status = cli_result(ch->c, err) ?: ch->status;
-}
-
-static void send_change(struct change *ch, const char *worker, const char *volume, json_t *req)
-{
-	int err = workers_change(&ch->c->cluster, worker, req);
-
-	if (!err)
-		json_object_set_new(ch->begun, volume, json_string(worker));
-	note_result(ch, err);
-}
-
 static void report_volume(struct change *ch, const char *worker, const char *volume,
 			  const char *state, const char *reason)
 {
@@ -116,95 +73,79 @@ static int take_failure(struct cluster *cl, const char *worker, const char *volu
 			    get_text(entry, "reason"));
 }
 
-static int await_added(struct change *ch, const char *worker, const char *volume)
+static int await_change(struct change *ch, const char *worker, const char *volume, bool adds)
 {
 	struct cluster *cl = &ch->c->cluster;
 	json_auto_t *entry = NULL;
-	int err = workers_await(cl, worker, volume, "starting", &ch->deadline, &entry);
+	int err = workers_await(cl, worker, volume, adds ? "starting" : "stopping", &ch->deadline,
+				&entry);
 	const char *state = get_text(entry, "state");
 
 	if (err)
 		return err;
 	if (!strcmp(state, "failed"))
 		return take_failure(cl, worker, volume, entry);
-	if (!entry || !strcmp(state, "stopping"))
+	if (adds && (!entry || !strcmp(state, "stopping")))
 		return cluster_fail(cl, -EIO, "volume %s was stopped: see the log of worker %s",
 				    volume, worker);
-	report_volume(ch, worker, volume, state, get_text(entry, "reason"));
+	report_volume(ch, worker, volume, adds ? state : "removed",
+		      adds ? get_text(entry, "reason") : "");
 	return 0;
 }
 
-static json_t *make_addition(const struct cmd_line *line, const char *volume)
+static json_t *make_request(const struct cmd_line *line, const char *volume, bool adds)
 {
-	return json_pack("{s:s, s:s, s:b, s:b, s:b, s:b}", "cmd", "add", "volume", volume, "wait",
-			 !!cmd_opt(line, "wait"), "standby", !!cmd_opt(line, "standby"),
-			 "take_over", !!cmd_opt(line, "take-over"), "read_only",
-			 !!cmd_opt(line, "read-only"));
+	return json_pack("{s:s, s:s, s:b, s:b, s:b, s:b}", "cmd", adds ? "add" : "remove", "volume",
+			 volume, "wait", !!cmd_opt(line, "wait"), "standby",
+			 !!cmd_opt(line, "standby"), "take_over", !!cmd_opt(line, "take-over"),
+			 "read_only", !!cmd_opt(line, "read-only"));
+}
+
+/* All changes begin before one is awaited. One volume's failure does not stop the others. */
+static int change_volumes(struct cli *c, bool adds, unsigned timeout_ms)
+{
+	json_auto_t *workers = NULL, *begun = json_object(), *results = json_array();
+	struct change ch = {c, .results = results, .deadline = {timeout_ms, POLL_MS}};
+	char why[WORKER_WHY_MAX];
+	const char *volume;
+	json_t *name;
+	int status;
+
+	for (unsigned i = 0; i < c->line.nargs; i++)
+		if (worker_check_name(c->line.arg[i], why))
+			return cli_usage(c, "%s", why);
+	status = cli_check_exports(c);
+	if (!status && !cmd_opt(&c->line, "worker"))
+		status = cli_result(c, workers_list(&c->cluster, &workers));
+	if (status)
+		return status;
+	ch.workers = workers;
+	for (unsigned i = 0; i < c->line.nargs; i++) {
+		int err = 0;
+		const char *worker = choose_worker(&ch, adds ? NULL : c->line.arg[i], &err);
+
+		if (!worker && adds)
+			return cli_result(c, err);
+		volume = c->line.arg[i];
+		err = err
+			      ?: workers_change(&c->cluster, worker,
+						make_request(&c->line, volume, adds));
+		json_object_set_new(begun, volume, err ? NULL : json_string(worker));
+		status = cli_result(c, err) ?: status;
+	}
+	json_object_foreach(begun, volume, name) status =
+		cli_result(c, await_change(&ch, json_string_value(name), volume, adds)) ?: status;
+	return status ?: cli_pack(c, "{s:O}", "volumes", results);
 }
 
 int cmd_worker_add(struct cli *c)
 {
-	unsigned timeout_ms = (unsigned)cmd_opt_number(&c->line, "timeout", ADD_S) * 1000;
-	struct change ch = {c, .deadline = {timeout_ms, POLL_MS}};
-	const char *worker = NULL;
-	int err = 0;
-
-	ch.status = begin_change(&ch);
-	if (!ch.status)
-		worker = choose_worker(&ch, NULL, &err);
-	note_result(&ch, err);
-	for (unsigned i = 0; worker && i < c->line.nargs; i++)
-		send_change(&ch, worker, c->line.arg[i], make_addition(&c->line, c->line.arg[i]));
-	for (unsigned i = 0; worker && i < c->line.nargs; i++)
-		if (json_object_get(ch.begun, c->line.arg[i]))
-			note_result(&ch, await_added(&ch, worker, c->line.arg[i]));
-	return end_change(&ch);
-}
-
-static int await_removed(struct change *ch, const char *worker, const char *volume)
-{
-	struct cluster *cl = &ch->c->cluster;
-	json_auto_t *entry = NULL;
-	int err = workers_await(cl, worker, volume, "stopping", &ch->deadline, &entry);
-
-	if (err)
-		return err;
-	if (!strcmp(get_text(entry, "state"), "failed"))
-		return take_failure(cl, worker, volume, entry);
-	report_volume(ch, worker, volume, "removed", "");
-	return 0;
-}
-
-static void remove_volumes(struct change *ch)
-{
-	const struct cmd_line *line = &ch->c->line;
-
-	for (unsigned i = 0; i < line->nargs; i++) {
-		const char *volume = line->arg[i];
-		int err = 0;
-		const char *worker = choose_worker(ch, volume, &err);
-
-		note_result(ch, err);
-		if (worker)
-			send_change(ch, worker, volume,
-				    json_pack("{s:s, s:s}", "cmd", "remove", "volume", volume));
-	}
-	for (unsigned i = 0; i < line->nargs; i++) {
-		const char *worker = get_text(ch->begun, line->arg[i]);
-
-		if (*worker)
-			note_result(ch, await_removed(ch, worker, line->arg[i]));
-	}
+	return change_volumes(c, true, (unsigned)cmd_opt_number(&c->line, "timeout", ADD_S) * 1000);
 }
 
 int cmd_worker_remove(struct cli *c)
 {
-	struct change ch = {c, .deadline = {REMOVE_MS, POLL_MS}};
-
-	ch.status = begin_change(&ch);
-	if (!ch.status)
-		remove_volumes(&ch);
-	return end_change(&ch);
+	return change_volumes(c, false, REMOVE_MS);
 }
 
 static void add_rows(struct out *table, const json_t *worker)

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: BSD-2-Clause
 ops_src = files(
     'child.c',
+    'maintain.c',
     'next_step.c',
     'op.c',
     'owner.c',
     'owner_change.c',
+    'pin.c',
     'snapshot_limits.c',
     'unit.c',
 )
@@ -18,6 +20,6 @@ subdir('backup')
 subdir('mirror')
 subdir('manager')
 
-ops_deps = [control, export, stream_format]
+ops_deps = [control, open_volume, stream_format]
 lib_ops = static_library('xbd_ops', ops_src, include_directories: inc, dependencies: ops_deps)
 ops = declare_dependency(link_with: lib_ops, include_directories: inc, dependencies: ops_deps)

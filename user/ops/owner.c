@@ -11,7 +11,7 @@
 #include "control/query/lost.h"
 #include "control/query/take_over.h"
 #include "engine/health/relay.h"
-#include "serve/export/export.h"
+#include "ops/maintain.h"
 #include "sys/io/clock.h"
 #include "volume/plan.h"
 
@@ -194,7 +194,7 @@ static int run_without_clients(struct cluster *cl, const void *arg)
 {
 	const struct opening *o = arg;
 	struct volume_plan *p = calloc(1, sizeof(*p));
-	struct export_args args = {.quiet = true};
+	struct volume_config config;
 	struct xbd_conf conf = *cl->conf;
 	struct meta_volume v;
 	int err = p ? meta_volume_get(cl->meta, o->name, &v) : -ENOMEM;
@@ -213,9 +213,10 @@ static int run_without_clients(struct cluster *cl, const void *arg)
 		conf.export.transport = NET_UDP;
 		conf.export.fold = NET_ACKAGG_OFF;
 		conf.export.fan_out = false;
-		args.volume = volume_plan_config(p, &conf);
-		args.volume.opener = OPEN_MAINTENANCE;
-		err = export_run(&args);
+		config = volume_plan_config(p, &conf);
+		config.opener = OPEN_MAINTENANCE;
+		config.channels_max = 1;
+		err = maintain_volume(&config);
 	}
 	volume_plan_delete(p);
 	return err != 0;

@@ -328,7 +328,7 @@ static void report_ownership(struct volume *vol, uint32_t shard, uint32_t before
 		before = s.epoch;
 	if (vol->cfg->program)
 		record_program(vol, before, s.epoch);
-	else
+	else if (vol->ops->owned)
 		vol->ops->owned(vol->ctx, before, s.epoch);
 }
 

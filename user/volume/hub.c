@@ -73,9 +73,9 @@ static void configure_net(struct net_config *cfg, const struct conf_export *conf
 	bool writes = kind == HUB_OWNER || kind == HUB_MAINTENANCE;
 
 	cfg->side = XBD_SIDE_CLIENT;
-	cfg->transport = kind == HUB_WATCHER ? NET_UDP : (enum net_transport)conf->transport;
+	cfg->transport = (enum net_transport)conf->transport;
 	cfg->reads_by_xdp = conf->receive != NET_UDP && (kind == HUB_OWNER || kind == HUB_SNAPSHOT);
-	cfg->prefer_xdp = conf->receive == NET_XDP && kind != HUB_WATCHER;
+	cfg->prefer_xdp = conf->receive == NET_XDP;
 	cfg->interface = conf->interface[0] ? conf->interface : NULL;
 	cfg->ackagg = writes ? (enum net_ackagg)conf->fold : NET_ACKAGG_OFF;
 	cfg->fanout = writes && conf->fan_out;
@@ -208,8 +208,6 @@ static enum hub_lane_kind choose_kind(const struct hub *h, const struct volume_c
 		return HUB_OWNER;
 	if (cfg->snapshot)
 		return HUB_SNAPSHOT;
-	if (cfg->opener == OPEN_WATCH)
-		return HUB_WATCHER;
 	return cfg->opener == OPEN_MAINTENANCE ? HUB_MAINTENANCE : HUB_OWNER;
 }
 

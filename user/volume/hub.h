@@ -30,7 +30,6 @@ enum hub_lane_kind {
 	HUB_OWNER,	 /* serves every volume */
 	HUB_MAINTENANCE, /* takes no receive queue of a NIC */
 	HUB_SNAPSHOT,	 /* ... neither the port of export.listen nor the offloads for writes */
-	HUB_WATCHER,	 /* nothing that an export on this host may need */
 };
 
 struct hub_lane {

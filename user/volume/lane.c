@@ -87,8 +87,7 @@ static void handle_pmtu(void *ctx, uint32_t peer, uint32_t frag_len)
 static struct volume *find_user(struct hub_lane *l, uint32_t peer)
 {
 	FOR_USERS (vol, l, peer)
-		if (vol->cfg->opener != OPEN_WATCH)
-			return vol;
+		return vol;
 	return NULL;
 }
 

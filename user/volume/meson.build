@@ -6,6 +6,6 @@ lib_volume = static_library('xbd_volume', 'volume.c', 'base.c', 'book.c', 'boot_
     'reader.c', 'view_lookup.c', 'snapshot.c', 'record_read.c', 'record_shared.c', 'record_thread.c', 'record_watch.c', 'relay.c',
     'handover.c', 'request_queue.c', 'resume.c', 'state.c', 'standby.c', 'standby_query.c',
     'standby_report.c', 'status.c', 'stop.c', 'transport.c', 'use.c',
-    'watch_owner.c', 'writers.c',
+    'writers.c',
     include_directories: inc, dependencies: volume_deps)
 open_volume = declare_dependency(link_with: lib_volume, include_directories: inc, dependencies: volume_deps)

@@ -6,16 +6,13 @@
 #include "control/query/take_over.h"
 
 enum volume_opener {
-	OPEN_IF_FREE,  /* an export or a program */
-	OPEN_FORCED,   /* --take-over, --lost */
-	OPEN_DEFERRED, /* a program, while too few nodes can tell whether the volume is free */
-	OPEN_WAITING,  /* --wait */
-	OPEN_WAITING_DEVICE, /* ... with a mapped device, which must get the volume back or fail */
-	OPEN_STANDBY,
+	OPEN_IF_FREE,	/* an export or a program */
+	OPEN_FORCED,	/* --take-over, --lost */
+	OPEN_DEFERRED,	/* a program, while too few nodes can tell whether the volume is free */
+	OPEN_STANDBY,	/* --standby, --wait */
 	OPEN_ON_DEMAND, /* the export service */
 	OPEN_PARKED,	/* ... for the clients of an earlier worker */
 	OPEN_SUMMONED,	/* ... for "xbd map --take-over" */
-	OPEN_WATCH,	/* see volume_begin_watch */
 	/* For moves and repairs only. Every other user goes first, which ends it by -XBD_EFENCED.
 	 */
 	OPEN_MAINTENANCE,
@@ -35,27 +32,20 @@ struct opener_rules {
 	enum opener check; /* of the last owner, during the look-up */
 	enum opener_start start;
 	enum opener_asks asks;
-	uint32_t silence_ms; /* as in struct co_standby_config */
-	bool may_vacate;     /* for a command, while it has no clients */
+	bool may_vacate; /* for a command, while it has no clients */
 };
 
 static inline struct opener_rules opener_rules(enum volume_opener o)
 {
 	static const struct opener_rules table[VOLUME_OPENERS] = {
-		[OPEN_IF_FREE] = {OPENER_IF_FREE, START_AT_ONCE, ASKS_IF_NAMED, 0, false},
-		[OPEN_FORCED] = {OPENER_FORCED, START_AT_ONCE, ASKS_IF_NAMED, 0, false},
-		[OPEN_DEFERRED] = {OPENER_IF_FREE, START_WHEN_FREE, ASKS_IF_NAMED, 0, false},
-		[OPEN_WAITING] = {OPENER_WAITING, START_AT_ONCE, ASKS_IF_NAMED,
-				  TAKE_OVER_SILENCE_MS, false},
-		[OPEN_WAITING_DEVICE] = {OPENER_FORCED, START_AS_STANDBY, ASKS_IF_NAMED,
-					 TAKE_OVER_SILENCE_MS, false},
-		[OPEN_STANDBY] = {OPENER_FORCED, START_AS_STANDBY, ASKS_IF_NAMED, 0, true},
-		[OPEN_ON_DEMAND] = {OPENER_FORCED, START_AS_STANDBY, ASKS_UNLESS_EXCLUDED, 0, true},
-		[OPEN_PARKED] = {OPENER_FORCED, START_AS_STANDBY, ASKS_ALWAYS, 0, true},
-		[OPEN_SUMMONED] = {OPENER_FORCED, START_AS_STANDBY, ASKS_UNLESS_EXCLUDED, 0, true},
-		[OPEN_WATCH] = {OPENER_WAITING, START_WHEN_FREE, ASKS_IF_NAMED,
-				TAKE_OVER_SILENCE_MS, false},
-		[OPEN_MAINTENANCE] = {OPENER_MAINTENANCE, START_AT_ONCE, ASKS_IF_NAMED, 0, false},
+		[OPEN_IF_FREE] = {OPENER_IF_FREE, START_AT_ONCE, ASKS_IF_NAMED, false},
+		[OPEN_FORCED] = {OPENER_FORCED, START_AT_ONCE, ASKS_IF_NAMED, false},
+		[OPEN_DEFERRED] = {OPENER_IF_FREE, START_WHEN_FREE, ASKS_IF_NAMED, false},
+		[OPEN_STANDBY] = {OPENER_FORCED, START_AS_STANDBY, ASKS_IF_NAMED, true},
+		[OPEN_ON_DEMAND] = {OPENER_FORCED, START_AS_STANDBY, ASKS_UNLESS_EXCLUDED, true},
+		[OPEN_PARKED] = {OPENER_FORCED, START_AS_STANDBY, ASKS_ALWAYS, true},
+		[OPEN_SUMMONED] = {OPENER_FORCED, START_AS_STANDBY, ASKS_UNLESS_EXCLUDED, true},
+		[OPEN_MAINTENANCE] = {OPENER_MAINTENANCE, START_AT_ONCE, ASKS_IF_NAMED, false},
 	};
 
 	return table[o];

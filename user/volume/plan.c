@@ -271,10 +271,9 @@ int volume_plan_look_up(struct volume_plan *p, struct cluster *cl, const struct 
 	return err;
 }
 
-static int admit_clients(struct volume_plan *p, struct cluster *cl, struct volume_opening *o,
-			 bool is_owned)
+static int admit_clients(struct volume_plan *p, struct cluster *cl, struct volume_opening *o)
 {
-	int err = p->snapshot || is_owned ? 0 : receiving_check_none(cl, &p->v);
+	int err = p->snapshot ? 0 : receiving_check_none(cl, &p->v);
 
 	err = err ?: encryption_unlock(cl, &p->v, &p->key);
 	p->has_key = p->v.encrypted;
@@ -318,16 +317,11 @@ static int open_once(struct volume_plan *p, struct cluster *cl, struct volume_op
 	else if (!err && o->opener != OPENER_RECEIVE)
 		err = mirror_check_primary(cl, &p->v);
 	if (err || p->snapshot || o->opener == OPENER_FORCED)
-		return err ?: admit_clients(p, cl, o, false);
-	if (o->opener == OPENER_IF_FREE)
-		return admit_clients(p, cl, o, false) ?: check_free(cl, &p->v, !cl->command);
-	err = take_over_query_epoch(cl, &p->v, o->opener, &o->epoch);
+		return err ?: admit_clients(p, cl, o);
 	if (o->opener == OPENER_RECEIVE) /* it writes ciphertext */
-		return err;
-	/* A missing or wrong key must show now, and not when the owner has died. */
-	if (err == -EBUSY && !o->is_admitted)
-		return admit_clients(p, cl, o, true) ?: err;
-	return err ?: admit_clients(p, cl, o, false);
+		return take_over_query(cl, &p->v, o->opener);
+	XBD_ASSERT(o->opener == OPENER_IF_FREE);
+	return admit_clients(p, cl, o) ?: check_free(cl, &p->v, !cl->command);
 }
 
 static bool has_changed(struct cluster *cl, const struct volume_plan *p)

@@ -41,7 +41,6 @@ struct volume_opening {
 	/* Results. */
 	bool is_refused;  /* the key is wrong or a receive is unfinished: waiting does not help */
 	bool is_admitted; /* neither is the case */
-	uint32_t epoch;	  /* OPENER_WAITING: of the first shard, when the volume was found free */
 };
 
 /*

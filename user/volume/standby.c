@@ -18,11 +18,19 @@
 #define VACATED_POLL_NS	 (200 * NS_MS)
 #define ANNOUNCE_NS	 ((HANDOVER_QUIET_MS + 50) * NS_MS)
 
+void volume_set_steady(struct volume *vol, bool is_steady)
+{
+	vol->config.is_steady = is_steady;
+	vol->handover.terms.silence_ms = is_steady ? TAKE_OVER_SILENCE_MS : 0;
+	vol->handover.may_vacate =
+		opener_rules(vol->cfg->opener).may_vacate && !GUARD(WAITING_STAYS_OPEN, is_steady);
+}
+
 static void stand_by(struct volume *vol)
 {
 	const struct opener_rules rules = opener_rules(vol->cfg->opener);
 	const struct handover_terms terms = {.rank = vol->cfg->standby_rank,
-					     .silence_ms = rules.silence_ms,
+					     .silence_ms = vol->handover.terms.silence_ms,
 					     .may_ask = rules.asks == ASKS_ALWAYS ||
 							volume_names_host(vol->cfg)};
 
@@ -38,6 +46,7 @@ void volume_start(struct volume *vol)
 
 	if (vol->snapshot)
 		return;
+	volume_set_steady(vol, cfg->is_steady);
 	vol->standby.digest = cfg->digest;
 	/* The last client may have left while no worker could report that. */
 	vol->use.was_attached = GUARD(SERVICE_REPEATS_DONE, opener_is_on_demand(cfg->opener));
@@ -47,8 +56,6 @@ void volume_start(struct volume *vol)
 	else if (start == START_WHEN_FREE)
 		co_stand_by(vol->co, volume_now(vol),
 			    &(struct co_standby_config){.rank = cfg->standby_rank});
-	else if (cfg->free_epoch)
-		co_open_if_free(vol->co, volume_now(vol), cfg->free_epoch);
 	else
 		co_open(vol->co, volume_now(vol));
 	if (start == START_AS_STANDBY && cfg->free_epoch)
@@ -377,8 +384,6 @@ static int run_standby(struct volume *vol)
 	vol->why[0] = 0;
 	if (opening && volume_is_fenced(vol))
 		return -XBD_EFENCED;
-	if (opening && vol->cfg->free_epoch && !co_has_begun_opening(vol->co))
-		return -ERESTART;
 	if (!volume_run_resume(vol))
 		return 0;
 	err = vol->standby.query ? finish_query(vol) : 0;

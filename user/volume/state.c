@@ -135,7 +135,7 @@ int volume_take_space(struct volume *vol, uint64_t offset, uint64_t bytes)
 
 void volume_add_user_status(const struct volume *vol, json_t *j)
 {
-	if (vol->cfg->program)
+	if (!vol->ops->add_status)
 		json_object_update_new(j, json_pack("{s:o*, s:i, s:[], s:[]}", "program",
 						    json_string(vol->cfg->program), "clients", 0,
 						    "listen", "access"));

@@ -239,8 +239,7 @@ static uint64_t find_symptoms(struct volume *vol)
 
 	if (vol->snapshot)
 		return is_blocked || is_stalled;
-	if (vol->cfg->opener == OPEN_MAINTENANCE || vol->cfg->opener == OPEN_WATCH ||
-	    co_is_fenced(vol->co))
+	if (vol->cfg->opener == OPEN_MAINTENANCE || co_is_fenced(vol->co))
 		return 0;
 	if (vol->stands_by)
 		return vol->standby.reported_well ? 0 : (uintptr_t)vol->standby.reported;
@@ -371,7 +370,7 @@ static json_t *handle_stats(void *ctx, const json_t *req)
 			    json_integer(vol->co ? (json_int_t)co_mem_bytes(vol->co) : 0));
 	json_object_set_new(j, "net", net);
 	json_object_set_new(j, "co", co);
-	if (!vol->cfg->program)
+	if (vol->ops->add_stats)
 		vol->ops->add_stats(vol->ctx, j);
 	json_object_set_new(j, "loop", loop_json(vol));
 	return j;

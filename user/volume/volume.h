@@ -90,7 +90,8 @@ struct volume_config {
 	bool no_admin;	       /* no control socket */
 	bool standby_named;    /* the record names this host */
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
-	uint32_t free_epoch;   /* as in co_open_if_free; 0 = it fences any owner */
+	uint32_t free_epoch;   /* as in co_standby_take_if_free; 0 = a standby watches first */
+	bool is_steady;	       /* see volume_set_steady */
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
 	bool is_cached;	       /* that record may be from this host's cached copy */
 };
@@ -100,7 +101,7 @@ static inline bool volume_names_host(const struct volume_config *cfg)
 	return cfg->standby_named || (opener_is_on_demand(cfg->opener) && !cfg->standby_rank);
 }
 
-/* Callbacks must not call the volume. A program has only the first two. */
+/* Callbacks must not call the volume. A program and maintenance have only the first two. */
 struct volume_ops {
 	void (*log)(void *ctx, bool warning, const struct log_subject *about, const char *text);
 	/* After each loop iteration of volume_stop; false ends its wait. May be NULL. */
@@ -290,16 +291,8 @@ int volume_listen(struct volume *vol);
 void volume_stop_listening(struct volume *vol);
 /* Takes the volume over, or waits or stands by as configured. Requests wait until it is served. */
 void volume_start(struct volume *vol);
-/*
- * Watches, as a standby that never takes over, until the owner has closed the volume or has been
- * unresponsive for 5 s, until too few nodes reply, or for 30 s. It takes no port, socket or
- * BPF program from another process's export. It needs a hub and a task. NULL = it cannot watch.
- */
-struct volume *volume_begin_watch(struct loop *loop, const struct volume_config *config);
-/* In each run of the task. False = the watch is over. */
-bool volume_continue_watch(struct volume *vol);
-/* NULL is fine. */
-void volume_end_watch(struct volume *vol);
+/* As a standby, it waits 5 s for a silent owner. As the owner, it vacates for no command. */
+void volume_set_steady(struct volume *vol, bool is_steady);
 /*
  * The one way to close. It starts no more requests, and runs the event loop until every live
  * replica is in sync (engine/coordinator/closing.h). Requests in flight may complete meanwhile; the
@@ -336,7 +329,6 @@ void volume_step(struct volume *vol);
 /*
  * Optional: takes part in handovers, unless it is a program, and resumes. An error is final;
  * vol->why has the cause unless logged. -EIDRM: the volume of this standby was deleted or renamed.
- * -ERESTART: another host has opened it since free_epoch.
  */
 int volume_run_standby(struct volume *vol);
 /* What there is for the nodes leaves with the next hub_flush. Returns when its next turn is due. */

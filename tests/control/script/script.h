@@ -23,7 +23,7 @@
 	X(drop) X(heal) X(fill) X(mark) X(restore) X(unchanged) X(keys) X(shards) \
 	X(without) X(divide) X(members) X(damage) X(renames) X(roster) \
 	X(format) X(garble) X(node) X(strew) X(program) \
-	X(service) X(guest) X(remote) X(tcp) X(get) X(put) X(await) X(leave) X(size) \
+	X(service) X(unit) X(guest) X(remote) X(tcp) X(get) X(put) X(await) X(leave) X(size) \
 	X(pages) X(slay) X(detach) X(nas) X(backups) X(days)
 /* clang-format on */
 

@@ -183,10 +183,10 @@ const char *play_size(struct statement *s)
 	return SCRIPT_OK;
 }
 
-static void await_supervisor(unsigned host, const struct process *before)
+static void await_supervisor(unsigned unit, const struct process *before)
 {
 	for (uint64_t end = world.now + SCRIPT_LIMIT_NS;
-	     !systemd_supervisor(host) || systemd_supervisor(host) == before;
+	     !systemd_supervisor(unit) || systemd_supervisor(unit) == before;
 	     task_sleep(10 * NS_MS))
 		if (world.now > end)
 			script_fail("the service does not start");
@@ -210,6 +210,34 @@ static unsigned count_workers(unsigned host)
 	while (systemd_worker(host, n))
 		n++;
 	return n;
+}
+
+const char *play_unit(struct statement *s)
+{
+	const unsigned unit = EXPORT_UNIT(s->host);
+	struct process *before = systemd_supervisor(unit);
+	const char *verb = take_word(s);
+
+	if (!strcmp(verb, "start"))
+		systemd_start_export(s->host, s->rest);
+	else if (!before)
+		script_fail("it does not run");
+	else if (!strcmp(verb, "restart"))
+		systemd_restart(unit, 0);
+	else if (!strcmp(verb, "pause"))
+		systemd_restart(unit, take_number(s) * NS_S);
+	else if (!strcmp(verb, "kill"))
+		process_kill(before, SIGKILL);
+	else if (!strcmp(verb, "stop"))
+		systemd_stop(unit);
+	else if (strcmp(verb, "runs"))
+		violation("script", "unit %s is no statement", verb);
+	if (!strcmp(verb, "stop"))
+		(void)process_await(before, SCRIPT_LIMIT_NS);
+	else if (strcmp(verb, "runs") && strcmp(verb, "pause"))
+		await_supervisor(unit, before);
+	*script_variable("last", "") = (systemd_supervisor(unit) ?: before)->command;
+	return SCRIPT_OK;
 }
 
 const char *play_service(struct statement *s)

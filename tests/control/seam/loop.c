@@ -154,7 +154,7 @@ REPLACE(int, loop_receive, struct loop *l, bool may_sleep)
 	l->now_ns = world.now + boot_ns;
 	if (has_signal(l)) {
 		self->pending_signals = 0;
-		self->signals->fn(self->signals, SIGTERM);
+		self->signals->fn(self->signals, self->signo);
 	}
 	complete_requests(l);
 	for (unsigned n = l->nheap; n && loop_deadline(l) <= l->now_ns; n--) {
@@ -188,11 +188,6 @@ REPLACE(int, loop_signals_start, struct loop_signals *s, struct loop *l)
 	self->signals = s;
 	self->blocks_signals = true;
 	return 0;
-}
-
-REPLACE(void, loop_signals_block, bool blocks)
-{
-	self->blocks_signals = blocks;
 }
 
 REPLACE(void, loop_signals_stop, struct loop_signals *s)

@@ -18,7 +18,7 @@ struct packed {
 static PER_SEED struct stored {
 	const char *name;
 	int fd;
-} stores[MACHINES][STORED_MAX];
+} stores[2 * MACHINES][STORED_MAX];
 
 /* NOLINTNEXTLINE(misc-no-recursion): parcels hold descriptors, which hold parcels */
 void packed_drop_all(struct packed *first)
@@ -107,17 +107,19 @@ REPLACE(struct parcel *, parcel_unpack, int fd)
 
 static struct stored *find_stored(const char *name)
 {
-	struct stored *s = stores[self->machine];
+	struct stored *const all = stores[self->store - 1], *s = all;
 
 	while (s->name && strcmp(s->name, name))
-		XBD_ASSERT(++s < stores[self->machine] + STORED_MAX);
+		XBD_ASSERT(++s < all + STORED_MAX);
 	return s;
 }
 
 REPLACE(int, service_store_fd, const char *name, int fd)
 {
-	struct stored *s = find_stored(name);
+	struct stored *s = self->store ? find_stored(name) : NULL;
 
+	if (!s)
+		return -ENOENT;
 	if (s->name)
 		descriptor_drop(s->fd);
 	*s = (struct stored){name, descriptor_duplicate(fd, NULL)};
@@ -126,11 +128,12 @@ REPLACE(int, service_store_fd, const char *name, int fd)
 
 REPLACE(int, service_take_fd, const char *name)
 {
-	struct stored *s = find_stored(name);
-	int fd = s->fd;
+	struct stored *s = self->store ? find_stored(name) : NULL;
+	int fd;
 
-	if (!s->name)
+	if (!s || !s->name)
 		return -1;
+	fd = s->fd;
 	descriptor_take(fd);
 	s->fd = descriptor_duplicate(fd, NULL);
 	return fd;
@@ -138,7 +141,7 @@ REPLACE(int, service_take_fd, const char *name)
 
 void descriptor_store_clear(void)
 {
-	for (struct stored *s = stores[self->machine]; s->name; s++) {
+	for (struct stored *s = stores[self->store - 1]; s->name; s++) {
 		descriptor_drop(s->fd);
 		s->name = NULL;
 	}

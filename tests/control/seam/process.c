@@ -115,6 +115,7 @@ void process_kill(struct process *p, int signo)
 {
 	if (p->has_ended)
 		return;
+	p->signo = signo;
 	if (signo == SIGKILL || !(p->blocks_signals || p->catches_stop))
 		end_process(p, -1);
 	else if (p->blocks_signals)

@@ -101,7 +101,8 @@ struct process {
 	struct descriptor *stdio[2];
 	struct buffer output[2]; /* standard output and error */
 	uint64_t paused_at, paused_until;
-	unsigned fuse; /* calls of process_step() until on_fuse(); 0 = never */
+	unsigned fuse;	/* calls of process_step() until on_fuse(); 0 = never */
+	unsigned store; /* the descriptor store of its unit, from 1; 0 = none */
 	bool is_root;
 	bool loses_change; /* its next change of the metadata is neither applied nor refused */
 	/* As an older release: its commits need no lock; it dies after so many keys of a rename. */
@@ -109,6 +110,7 @@ struct process {
 	unsigned tears_after;
 	bool catches_stop, is_stopping, blocks_signals, outlives_parent;
 	unsigned pending_signals;
+	int signo;	       /* the last of them */
 	unsigned busy_percent; /* of a core, as its CPU clock shows */
 	uint64_t cpu_ns, cpu_read_at;
 	struct loop_signals *signals;

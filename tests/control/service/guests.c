@@ -181,15 +181,23 @@ static bool may_lose_snapshot(const struct guest *g)
 	return false;
 }
 
-static void check_failure(const struct guest *g, enum link_result result, uint64_t begin)
+static bool was_slow_at_stop(const struct guest *g, unsigned unit, uint64_t begin)
 {
-	uint64_t stopped_at = systemd_stopped_at(g->host);
+	uint64_t stopped_at = systemd_stopped_at(unit);
 	bool has_stopped =
 		(stopped_at && stopped_at + FINISH_NS > begin) || sim.disturbed_until > begin;
-	bool was_slow =
-		has_stopped && (world.now - begin >= PARKING_NS || g->slow_until > stopped_at);
 
-	if (g->is_remote || !g->volume || (result == LINK_BROKEN && (g->is_excused || was_slow)) ||
+	return has_stopped && (world.now - begin >= PARKING_NS || g->slow_until > stopped_at);
+}
+
+static void check_failure(const struct guest *g, enum link_result result, uint64_t begin)
+{
+	bool was_slow = was_slow_at_stop(g, g->host, begin) ||
+			(systemd_stopped_at(EXPORT_UNIT(g->host)) &&
+			 was_slow_at_stop(g, EXPORT_UNIT(g->host), begin));
+	bool may_end = g->is_excused || was_slow || operator_is_ending_own(g->host);
+
+	if (g->is_remote || !g->volume || (result == LINK_BROKEN && may_end) ||
 	    operator_may_have(DO_delete, g->volume, g->connection.begin))
 		return;
 	if (find_snapshot_name(g) ? !may_lose_snapshot(g) : !may_be_fenced(g))
@@ -333,7 +341,7 @@ struct guest *guest_start(unsigned host, const char *name, bool is_remote)
 void guests_note_crash(void)
 {
 	FOR_GUESTS(g)
-	g->is_excused |= link_is_broken(&g->link);
+	g->is_excused |= !g->process->has_ended && link_is_broken(&g->link);
 }
 
 /* While a service restarts or is cut off, its clients count only until another host has one. */
@@ -393,9 +401,12 @@ static void check_hang(const struct guest *g)
 	struct command *c = command_start(g->host, "status");
 
 	command_await(c);
-	/* The status then names the interrupted command, which an operator must repeat. */
+	/* The status then names the interrupted command, which an operator must repeat, or the list
+	 * of standbys that a publication has made without this host. */
 	if (g->volume && strcmp(get_text(command_json(c), "health"), "healthy") &&
-	    (operator_may_have(DO_delete, g->volume, world.now) ||
+	    ((operator_revoked_at(g->volume) &&
+	      strstr(c->process->output[0].bytes, "not a named standby")) ||
+	     operator_may_have(DO_delete, g->volume, world.now) ||
 	     operator_may_have(DO_clone, g->volume, world.now))) {
 		process_kill(g->process, SIGKILL);
 		return;

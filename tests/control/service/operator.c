@@ -3,6 +3,8 @@
  */
 #include "service.h"
 
+#include "serve/service/service.h"
+
 #define GUESTS_MAX 6u
 #define LINGER_NS  (100 * NS_S) /* until each volume has closed, also after a resync */
 
@@ -227,6 +229,60 @@ static void disturb_service(unsigned host)
 	}
 }
 
+/* The service of a command serves neither snapshots nor remote clients, and follows no name. */
+static bool allows_own_services(void)
+{
+	return !has(DO_delete) && !has(DO_rename) && !has(DO_view) && !has(DO_standby);
+}
+
+static PER_SEED const struct process *own_services[MACHINES];
+
+REPLACE(int, service_run_own, const struct service_own_config *cfg)
+{
+	int err;
+
+	if (has(WITH_SERVICE) && !allows_own_services())
+		return -EIO;
+	own_services[self->machine] = self;
+	err = REAL(service_run_own)(cfg);
+	if (self->signo == SIGTERM)
+		guests_note_crash();
+	return err;
+}
+
+bool operator_is_ending_own(unsigned host)
+{
+	const struct process *p = own_services[host];
+
+	return p && p->signo == SIGTERM && systemd_is_active(EXPORT_UNIT(host));
+}
+
+static void disturb_export(unsigned host)
+{
+	const unsigned unit = EXPORT_UNIT(host), choice = random_below(100);
+	struct process *p = systemd_supervisor(unit);
+
+	if (!systemd_is_active(unit)) {
+		systemd_start_export(
+			host,
+			format("%s --wait%s%s", volume_names[0], chance(50) ? " --standby" : "",
+			       allows_own_services() && chance(70) ? " --unix-mode 0600" : ""));
+		count_event("pins");
+	} else if (choice < 50) {
+		trace("== the export of %s restarts", world.machine[host].name);
+		systemd_restart(unit, chance(30) ? random_below(5000) * NS_MS : 0);
+	} else if (choice < 70) {
+		trace("== the export of %s stops", world.machine[host].name);
+		systemd_stop(unit);
+	} else if (choice < 90 && p && has(FAULT_kill)) {
+		trace("FAULT: the export %d is killed", p->pid);
+		disturb_until(2 * NS_S);
+		process_kill(p, SIGKILL);
+	} else if (p && has(FAULT_stall)) {
+		faults_stall(p, FAULT_stall);
+	}
+}
+
 static void pass_time(uint64_t ns)
 {
 	for (uint64_t end = world.now + ns; world.now < end;) {
@@ -246,6 +302,8 @@ static void take_step(void)
 		add_guest();
 	else if (choice < 75 && !is_running(last_command))
 		run_command();
+	else if (has(DO_export) && chance(50))
+		disturb_export(random_host());
 	else
 		disturb_service(random_host());
 	pass_time((uint64_t)random_below(4u << random_below(12)) * NS_MS);
@@ -282,6 +340,8 @@ void service_run_seed(void)
 		systemd_start(host);
 	create_empty_volume(volume_names[0]);
 	command_await(last_command);
+	if (allows_own_services() && has(DO_export)) /* or they would not follow their guests */
+		command_run(format("volume standby %s host1,host2,host3", volume_names[0]));
 	faults_begin();
 	for (unsigned steps = 15 + random_below(40); steps--;)
 		take_step();
@@ -290,6 +350,9 @@ void service_run_seed(void)
 	faults_end();
 	command_await(last_command);
 	guests_dismiss();
+	for (unsigned host = NODES_MAX; host < NODES_MAX + sim.hosts; host++)
+		if (systemd_is_active(EXPORT_UNIT(host)))
+			systemd_stop(EXPORT_UNIT(host));
 	task_sleep(25 * NS_S); /* a catalog that has lost etcd finds it again */
 	read_back();
 	if (!chance(20))

@@ -8,18 +8,23 @@
 #define REMOTE_MACHINE (META_SERVER - 1) /* the client outside the cluster */
 #define REMOTE_NQN     "nqn.2014-08.org.example:remote"
 
-/* systemd.c: what systemd does for xbd-volumes. */
+/* systemd.c: what systemd does for xbd-volumes, whose unit has its host's number, and an export. */
+#define UNITS		  (2 * MACHINES)
+#define EXPORT_UNIT(host) (MACHINES + (host))
+
 void systemd_start(unsigned host);
+void systemd_start_export(unsigned host, const char *arguments);
+bool systemd_is_active(unsigned unit);
 /* These return at once. The descriptor store outlasts a restart, but not a stop. */
-void systemd_restart(unsigned host, uint64_t gap_ns);
-void systemd_stop(unsigned host);
-/* NULL = there is none at the moment. */
-struct process *systemd_supervisor(unsigned host);
+void systemd_restart(unsigned unit, uint64_t gap_ns);
+void systemd_stop(unsigned unit);
+/* Its main process; NULL = there is none at the moment. */
+struct process *systemd_supervisor(unsigned unit);
 struct process *systemd_worker(unsigned host, unsigned n);
-/* When its service last started, or began to stop or to stall. */
+/* When one of its units last started, or began to stop or to stall. */
 uint64_t systemd_changed_at(unsigned host);
 /* When it last began to stop; 0 = never. */
-uint64_t systemd_stopped_at(unsigned host);
+uint64_t systemd_stopped_at(unsigned unit);
 
 /* link.c: a client's connection. The calls block the process that makes them. */
 enum link_result { LINK_OK, LINK_ABSENT, LINK_REFUSED, LINK_FAILED, LINK_BROKEN };
@@ -85,6 +90,8 @@ struct model_volume *operator_find_volume(const char *name);
 bool operator_may_have(enum feature action, const struct model_volume *v, uint64_t since);
 /* When the remote client's last grant was confirmed as revoked; NEVER = it may have one. */
 uint64_t operator_revoked_at(const struct model_volume *v);
+/* Whether a command that has its own service on the host is stopped for good. */
+bool operator_is_ending_own(unsigned host);
 /* The same, even if it has got another grant since; 0 = never. */
 uint64_t operator_last_revocation(const struct model_volume *v);
 void service_run_seed(void);

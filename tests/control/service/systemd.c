@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Stands in for systemd: it starts the supervisor again when that and all workers have ended. */
+/* Stands in for systemd: it starts a unit again when all of its processes have ended. */
 #include "service.h"
 
 #include "serve/frontend/nbd/identity.h"
@@ -9,10 +9,11 @@
 #define STOP_NS	   (90 * NS_S)
 
 static PER_SEED struct unit {
+	const char *line;
 	struct process *manager, *supervisor;
 	uint64_t started_at, stopped_at, crashed_at, gap_ns;
 	bool is_signalled, is_wanted;
-} units[MACHINES];
+} units[UNITS];
 
 static void signal_all(struct unit *u, int signo)
 {
@@ -29,7 +30,7 @@ static void begin_stop(struct unit *u)
 		return;
 	u->is_signalled = true;
 	u->stopped_at = world.now;
-	signal_all(u, SIGTERM);
+	signal_all(u, u >= units + MACHINES && u->is_wanted ? SIGINT : SIGTERM);
 	task_wake(u->manager->main, world.now);
 }
 
@@ -41,25 +42,31 @@ void on_worker_exit(struct process *p)
 	guests_note_crash();
 }
 
+/* An export may fail to start, but its guests must not notice. */
 static void note_exit(struct process *p)
 {
+	struct unit *u = &units[p->store - 1];
+
 	p->command->span.end = world.now;
 	if (p->result < 0)
 		guests_note_crash();
-	else if (p->result && !units[p->machine].is_signalled &&
-		 units[p->machine].crashed_at + NS_S < world.now)
+	else if (p->result && u < units + MACHINES && !u->is_signalled &&
+		 u->crashed_at + NS_S < world.now)
 		violation("service-exited", "%s", command_errors(p->command));
-	begin_stop(&units[p->machine]);
+	else if (p->result && !u->is_signalled)
+		u->gap_ns = NS_S;
+	begin_stop(u);
 }
 
 static void run_once(struct unit *u)
 {
-	struct command *c = command_start(self->machine, "service run");
+	struct command *c = command_start(self->machine, u->line);
 
 	c->is_daemon = true;
 	u->supervisor = c->process;
+	u->supervisor->store = self->store;
 	u->supervisor->on_exit = note_exit;
-	u->supervisor->blocks_signals = true; /* systemd waits until it is ready */
+	u->supervisor->blocks_signals = u < units + MACHINES; /* systemd waits until it is ready */
 	u->is_signalled = false;
 	u->started_at = world.now;
 	while (!u->is_signalled)
@@ -75,6 +82,7 @@ static int manage(void *unit)
 {
 	struct unit *u = unit;
 
+	self->store = (unsigned)(u - units) + 1;
 	while (u->is_wanted) {
 		run_once(u);
 		task_sleep(RESTART_NS + u->gap_ns);
@@ -85,31 +93,48 @@ static int manage(void *unit)
 	return 0;
 }
 
+static void start_unit(unsigned unit, const char *line)
+{
+	struct unit *u = &units[unit];
+
+	XBD_ASSERT(!systemd_is_active(unit));
+	*u = (struct unit){.line = line,
+			   .manager = process_spawn(unit % MACHINES, manage, u),
+			   .is_signalled = true,
+			   .is_wanted = true};
+}
+
+bool systemd_is_active(unsigned unit)
+{
+	return units[unit].manager && !units[unit].manager->has_ended;
+}
+
 void systemd_start(unsigned host)
 {
-	struct unit *u = &units[host];
-
-	XBD_ASSERT(!u->manager || u->manager->has_ended);
 	world.machine[host].runs_service = true;
-	*u = (struct unit){
-		.manager = process_spawn(host, manage, u), .is_signalled = true, .is_wanted = true};
+	start_unit(host, "service run");
 }
 
-void systemd_restart(unsigned host, uint64_t gap_ns)
+void systemd_start_export(unsigned host, const char *arguments)
 {
-	units[host].gap_ns = gap_ns;
-	begin_stop(&units[host]);
+	start_unit(EXPORT_UNIT(host), format("export %s", arguments));
 }
 
-void systemd_stop(unsigned host)
+void systemd_restart(unsigned unit, uint64_t gap_ns)
 {
-	units[host].is_wanted = false;
-	begin_stop(&units[host]);
+	units[unit].gap_ns = gap_ns;
+	begin_stop(&units[unit]);
 }
 
-struct process *systemd_supervisor(unsigned host)
+void systemd_stop(unsigned unit)
 {
-	struct process *p = units[host].supervisor;
+	units[unit].is_wanted = false;
+	begin_stop(&units[unit]);
+}
+
+struct process *systemd_supervisor(unsigned unit)
+{
+	struct process *p = units[unit].supervisor;
 
 	return p && !p->has_ended ? p : NULL;
 }
@@ -121,18 +146,20 @@ struct process *systemd_worker(unsigned host, unsigned n)
 
 uint64_t systemd_changed_at(unsigned host)
 {
-	const struct unit *u = &units[host];
-	uint64_t at = max_u64(max_u64(u->started_at, u->stopped_at), u->supervisor->paused_at);
 	const struct process *worker;
+	uint64_t at = max_u64(units[host].stopped_at, units[EXPORT_UNIT(host)].stopped_at);
 
+	for (const struct unit *u = &units[host]; u < units + UNITS; u += MACHINES)
+		if (u->supervisor)
+			at = max_u64(at, max_u64(u->started_at, u->supervisor->paused_at));
 	for (unsigned n = 0; (worker = systemd_worker(host, n)); n++)
 		at = max_u64(at, worker->paused_at);
 	return at;
 }
 
-uint64_t systemd_stopped_at(unsigned host)
+uint64_t systemd_stopped_at(unsigned unit)
 {
-	return units[host].stopped_at;
+	return units[unit].stopped_at;
 }
 
 REPLACE(void, nbd_identify, int fd, const struct sockaddr_storage *peer, struct nbd_identity *id)

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/clients.h"
 
+#include "base/guard.h"
 #include "base/json_items.h"
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "control/query/portals.h"
+
+#define SLOW_ETCD_MS 500u /* after it has not replied to the look-up */
 
 int clients_load(struct cluster *cl, struct meta_clients *out)
 {
@@ -39,12 +43,20 @@ json_t *clients_list_users(struct cluster *cl, const struct meta_volume *v)
 		       ?: json_array();
 }
 
+/* The caller's metadata is a copy with only that volume. An export must start without etcd, too. */
 int clients_check_local(struct cluster *cl, const struct meta_volume *v)
 {
-	char client[XBD_NAME_MAX + 1];
-	bool is_shared;
+	struct xbd_conf conf = *cl->conf;
+	struct cluster own = {.conf = &conf, .stop_fd = cl->stop_fd};
+	char client[XBD_NAME_MAX + 1] = "";
+	bool is_shared = false;
 
-	if (!*clients_name_user(cl, v, &is_shared, client) || is_shared)
+	if (cl->uses_copy)
+		conf.etcd.timeout_ms = (uint32_t)min_u64(conf.etcd.timeout_ms, SLOW_ETCD_MS);
+	if (!cluster_open(&own, false))
+		(void)clients_name_user(&own, v, &is_shared, client);
+	cluster_close(&own);
+	if (!GUARD(SOLE_CLIENT_KEEPS_VOLUME, *client && !is_shared))
 		return 0;
 	return cluster_fail(cl, -ERR_UNSAFE, CLIENTS_UNSHARED, v->name, client);
 }

@@ -54,6 +54,13 @@ int service_demand(struct cluster *cl, const struct service_demand *d)
 		       : daemon_true(reply, "offered");
 }
 
+json_t *service_pin(struct cluster *cl, const char *volume, const char *pin, int64_t since_ms)
+{
+	return ask_service(cl, "pin", volume,
+			   json_pack("{s:s, s:I, s:s}", "pin", pin, "first_ms",
+				     (json_int_t)since_ms, "config", cl->conf->etcd.source));
+}
+
 bool service_has_open(struct cluster *cl, const char *volume)
 {
 	json_auto_t *reply = ask_service(cl, "status", volume, json_object());

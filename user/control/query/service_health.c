@@ -4,10 +4,13 @@
 #include <fnmatch.h>
 #include <unistd.h>
 
+#include "base/container.h"
+#include "base/guard.h"
 #include "base/json_items.h"
 #include "control/admin/admin.h"
 #include "control/query/daemons.h"
 #include "control/query/service.h"
+#include "control/query/waiting.h"
 
 #define REPLY_MS   2000u
 #define RESTART_MS 2000u /* a shorter gap is the usual pause of a restart */
@@ -25,6 +28,7 @@ enum verdict {
 struct check {
 	const struct xbd_conf *conf;
 	char cause[ADMIN_WHY_MAX];
+	const char *remedy; /* NULL = that of the finding */
 };
 
 #define CONCLUDE(c, verdict, ...) (snprintf((c)->cause, sizeof((c)->cause), __VA_ARGS__), verdict)
@@ -47,7 +51,7 @@ static void query_status(struct admin_question *q, unsigned n)
 
 static const char *choose_directory(const struct xbd_conf *conf, const char *setting)
 {
-	return *setting && setting[strlen(setting) - 1] == '/' ? setting : conf->run_dir;
+	return *setting && !service_names_one_socket(setting) ? setting : conf->run_dir;
 }
 
 static bool has_own_export(const struct xbd_conf *conf, const char *volume)
@@ -82,29 +86,35 @@ static bool is_listed_by_export(const struct xbd_conf *conf, const char *file)
 	return false;
 }
 
-/* The service has both sockets of a volume. */
+static bool is_waiting(const struct xbd_conf *conf, const char *volume)
+{
+	struct waiting_list all;
+
+	waiting_list(&all, conf->run_dir, volume);
+	free(all.at);
+	return all.n;
+}
+
+/* Unless the supervisor has it, that is the service manager, which may have clients too. */
 static bool is_held(const struct xbd_conf *conf, const char *volume)
 {
-	char nbd[PATH_BYTES], vhost[PATH_BYTES];
+	char nbd[PATH_BYTES];
 
 	snprintf(nbd, sizeof(nbd), "%s/%s.nbd", choose_directory(conf, conf->export.unix_socket),
 		 volume);
-	snprintf(vhost, sizeof(vhost), "%s/%s.vhost",
-		 choose_directory(conf, conf->export.vhost_user), volume);
-	return !has_own_export(conf, volume) && admin_is_bound(nbd) && admin_is_bound(vhost) &&
+	return !has_own_export(conf, volume) && admin_is_bound(nbd) && !is_waiting(conf, volume) &&
 	       !is_listed_by_export(conf, strrchr(nbd, '/'));
 }
 
-static int is_vhost_socket(const struct dirent *e)
+static int is_nbd_socket(const struct dirent *e)
 {
-	return !fnmatch("?*.vhost", e->d_name, 0);
+	return !fnmatch("?*.nbd", e->d_name, 0);
 }
 
-/* Without a supervisor, that is the service manager, which then has parked connections too. */
 static bool are_sockets_held(const struct xbd_conf *conf)
 {
 	struct dirent **e = NULL;
-	int n = scandir(choose_directory(conf, conf->export.vhost_user), &e, is_vhost_socket, NULL);
+	int n = scandir(choose_directory(conf, conf->export.unix_socket), &e, is_nbd_socket, NULL);
 	bool found = false;
 
 	for (int i = 0; i < n; free(e[i++])) {
@@ -167,18 +177,35 @@ static enum verdict check_workers(struct check *c)
 	return verdict;
 }
 
+static enum verdict check_units(struct check *c, const json_t *status)
+{
+	FOR_ITEMS (name, json_object_get(status, "not_offered")) {
+		if (!GUARD(HELD_SOCKET_IS_REPORTED,
+			   is_held(c->conf, json_string_value(name) ?: "")))
+			continue;
+		c->remedy = "see \"journalctl -u 'xbd-export@*' -u 'xbd-standby@*'\" there";
+		return CONCLUDE(c, SERVICE_IS_AWAITED,
+				"the unit of volume %s has stopped and has not started again, so "
+				"its clients wait",
+				json_string_value(name));
+	}
+	return SERVICE_IS_FINE;
+}
+
 static enum verdict check_service(struct check *c)
 {
 	char path[ADMIN_PATH_MAX];
 	struct admin_question q = {.path = path};
+	json_auto_t *status = NULL;
 	enum verdict workers;
 
 	if (admin_path(path, sizeof(path), c->conf->run_dir, SERVICE_KIND, SERVICE_NAME))
 		return SERVICE_IS_FINE;
+	c->remedy = NULL;
 	query_status(&q, 1);
-	json_decref(q.answer);
+	status = q.answer;
 	if (!q.err)
-		return check_workers(c);
+		return check_workers(c) ?: check_units(c, status);
 	if (q.err == -ETIMEDOUT)
 		return CONCLUDE(c, SERVICE_HANGS,
 				"the supervisor of its export service does not respond, so new "
@@ -195,7 +222,8 @@ static enum verdict check_service(struct check *c)
 				"other clients there wait");
 	if (are_sockets_held(c->conf))
 		return CONCLUDE(c, SERVICE_IS_AWAITED,
-				"its export service has stopped and has not started again, so "
+				"its export service or the unit of a volume has stopped and has "
+				"not started again, so "
 				"clients there wait");
 	if (q.err == -ENOENT)
 		return SERVICE_IS_FINE;
@@ -208,6 +236,29 @@ static enum verdict check_service(struct check *c)
 			"its export service has crashed and left %s behind, so clients there "
 			"cannot use volumes",
 			path);
+}
+
+void standbys_diagnose(struct findings *l, const struct xbd_conf *conf, const char *volume)
+{
+	AUTO(reports) all = {0};
+	struct admin_question *q;
+	unsigned n = 0;
+
+	(void)daemons_list(&all, conf->run_dir);
+	q = calloc(all.n + 1, sizeof(*q));
+	XBD_ASSERT(q);
+	FOR_EACH (r, all)
+		if (!strcmp(r->kind, "standby") && (!volume || !strcmp(r->name, volume)))
+			q[n++].path = r->path;
+	query_status(q, n);
+	for (unsigned i = 0; i < n; json_decref(q[i++].answer)) {
+		if (q[i].err != -ETIMEDOUT)
+			continue;
+		findings_about(l, "export", container_of(q[i].path, struct report, path[0])->name,
+			       HEALTH_DOWN);
+		FINDINGS_ADD(l, DAEMON_UNRESPONSIVE, .path = q[i].path, .reason = q[i].why);
+	}
+	free(q);
 }
 
 enum health service_diagnose(struct findings *l, const struct xbd_conf *conf, const char *host)
@@ -227,6 +278,8 @@ enum health service_diagnose(struct findings *l, const struct xbd_conf *conf, co
 		f = FINDINGS_ADD(l, CHECK_FAILED, .other = "its export service", .reason = c.cause);
 	else
 		f = FINDINGS_ADD(l, SERVICE_NOT_RUNNING, .cause = c.cause);
+	if (f && c.remedy)
+		snprintf(f->remedy, sizeof(f->remedy), "%s", c.remedy);
 	l->impact = HEALTH_GOOD;
 	return f ? f->level : HEALTH_UNKNOWN;
 }

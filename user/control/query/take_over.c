@@ -202,6 +202,17 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener
 	return take_over_query_epoch(cl, v, opener, &(uint32_t){0});
 }
 
+int take_over_await_free(struct cluster *cl, const struct meta_volume *v)
+{
+	struct deadline d = {UINT32_MAX, 1000};
+	int err;
+
+	while ((err = take_over_query(cl, v, OPENER_WAITING)) == -EBUSY || err == -EAGAIN)
+		if ((err = cluster_wait(cl, &d)))
+			return err;
+	return 0;
+}
+
 void take_over_request(struct cluster *cl, const struct nodes *nodes, const struct copies *c,
 		       uint64_t flags)
 {

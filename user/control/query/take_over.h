@@ -42,6 +42,8 @@ int take_over_judge(struct cluster *cl, const struct nodes *nodes, const struct 
 		    enum opener opener);
 /* The same after a query of the nodes. */
 int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener opener);
+/* Waits without a limit while another host owns the volume, or may return. */
+int take_over_await_free(struct cluster *cl, const struct meta_volume *v);
 /* Also gets the epoch of the first shard that it has judged. */
 int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum opener opener,
 			  uint32_t *epoch);

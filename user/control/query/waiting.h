@@ -14,6 +14,7 @@
 struct waiting {
 	const char *run_dir, *volume;
 	bool is_reported;
+	bool is_second; /* it has another file, because a process that waits has the usual one */
 	int fd;
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/json_text.h"
 #include "control/query/daemons.h"
+#include "control/query/service.h"
 #include "sys/io/file.h"
 
 static int is_worker_socket(const struct dirent *e)
@@ -54,8 +55,15 @@ json_t *workers_find_volume(const json_t *status, const char *volume)
 int workers_change(struct cluster *cl, const char *worker, json_t *req)
 {
 	json_auto_t *reply = NULL;
-	int err = req ? daemon_request(cl, "worker", worker, req, &reply) : cluster_fail_memory(cl);
+	int err = req ? 0 : cluster_fail_memory(cl);
 
+	if (service_owns_worker(worker))
+		err = cluster_fail(
+			cl, -EPERM,
+			"worker %s belongs to the export service, which opens and closes "
+			"volumes as their clients come and go",
+			worker);
+	err = err ?: daemon_request(cl, "worker", worker, req, &reply);
 	json_decref(req);
 	if (err == -ENOENT || err == -ECONNREFUSED)
 		return cluster_fail(cl, -XBD_ENOTFOUND,

@@ -2,7 +2,7 @@
 /*
  * The workers of this host: exports of several volumes, found by RUN_DIR/worker-NAME.sock.
  *
- * {"cmd":"status","volume"?} gives {"name","pid","volumes":[{"volume","state","reason"?}]}.
+ * {"cmd":"status","volume"?} gives {"name","pid","volumes":[{"volume","state","reason"?,"uri"?}]}.
  * {"cmd":"add","volume","wait","standby","take_over","read_only"} and {"cmd":"remove","volume"}
  * only begin the change. They give {}, or {"refused":TEXT,"errno":N}.
  */

@@ -35,11 +35,9 @@ void co_stand_by(struct co *co, uint64_t now_ns, const struct co_standby_config 
  * the volume is being opened. */
 void co_standby_configure(struct co *co, const struct co_standby_config *cfg);
 /*
- * In place of co_open, for a volume that was free in this epoch of its first shard. If another host
- * was faster, it gives way as a standby does, and co_has_begun_opening is false from then on.
+ * Directly after co_stand_by, for a volume that was free in this epoch of its first shard. If
+ * another host was faster, it gives way and goes on watching.
  */
-void co_open_if_free(struct co *co, uint64_t now_ns, uint32_t last_epoch);
-/* The same directly after co_stand_by; if it gives way, it goes on watching. */
 void co_standby_take_if_free(struct co *co, uint32_t last_epoch);
 bool co_has_begun_opening(const struct co *co);
 /* Do clients wait whose requests the host holds back? */

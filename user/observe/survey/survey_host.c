@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/json_text.h"
 #include "control/admin/admin.h"
@@ -355,6 +356,8 @@ void survey_all(struct survey *s, const char *name, const char *config)
 		(void)check_service(s);
 	if (!name)
 		check_certificates(s);
+	if (GUARD(STATUS_ASKS_STANDBYS, true))
+		standbys_diagnose(&s->findings, s->cl->conf, name);
 	FOR_EACH (w, s->waiting) {
 		text_sanitize(w->name);
 		text_sanitize(w->why);

@@ -46,7 +46,7 @@ static void note_new_sharing(struct op *op, const struct client_request *r)
 			client, op->v.name);
 }
 
-int volume_allow_remote_writers(struct cluster *cl, const struct meta_volume *v)
+static int volume_allow_remote_writers(struct cluster *cl, const struct meta_volume *v)
 {
 	return commit_add_book(cl, v);
 }
@@ -144,6 +144,22 @@ static int probe_nodes(struct cluster *cl, const char *volume)
 			err = cluster_fail(cl, -ENOTCONN,
 					   "this host reaches too few nodes of volume %s", volume);
 	return err;
+}
+
+void volume_prepare_tcp(struct cluster *cl, const char *volume)
+{
+	struct cluster own = {.conf = cl->conf, .command = cl->command};
+	AUTO(meta_volume) v = {0};
+	bool lacks_book = !volume_look_up(&own, volume, LOOK_UP_QUICK_MS, &v) && !v.has_book;
+
+	cluster_close(&own); /* it may be a cached copy */
+	if (lacks_book && (cluster_open(&own, false) || volume_allow_remote_writers(&own, &v)))
+		cluster_note(
+			cl,
+			"only this host will know the fenced TCP clients, because the metadata "
+			"cannot be changed: %s; run this export once with write access to it",
+			own.why);
+	cluster_close(&own);
 }
 
 int volume_probe(struct cluster *cl, const char *volume)

@@ -22,8 +22,9 @@ int client_remove(struct cluster *cl, const struct client_request *r);
 /* Marks all secrets as known to a host that has left the cluster. A rekey clears the mark. */
 int clients_expose(struct cluster *cl, const char *host);
 
-/* Gives the volume a book, which remembers remote NBD writers. */
-int volume_allow_remote_writers(struct cluster *cl, const struct meta_volume *v);
+/* Gives the volume a book, which remembers remote NBD writers. A failure is only a note, because
+ * an export must start without the metadata, too. */
+void volume_prepare_tcp(struct cluster *cl, const char *volume);
 
 /* Could this host serve the volume to a remote client now? It also works without etcd. */
 int volume_probe(struct cluster *cl, const char *volume);

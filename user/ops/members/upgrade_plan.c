@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/guard.h"
+#include "control/query/service.h"
+#include "engine/health/diagnose.h"
 #include "ops/members/versions.h"
 
 #define RANKS (2 * DAEMON_END + 2)
@@ -42,17 +44,25 @@ const char *daemon_instance(const char *unit, char text[2 * XBD_NAME_MAX + 2])
 	return text;
 }
 
-/* Only a mapped device is known to reconnect: neither NBD nor vhost-user tells of other clients. */
+/* Of clients that are not parked, only a mapped device is known to reconnect. */
 const char *upgrade_judge_clients(const json_t *status, bool has_nbd)
 {
+	const json_t *unparkable = json_object_get(status, "unparkable");
 	bool has_ublk = !strcmp(get_text(status, "ublk"), "attached");
 
 	if (!json_is_integer(json_object_get(status, "clients")))
 		return "it does not report its clients";
+	if (service_owns_worker(get_text(status, "worker"))) /* the unit only pins its volume */
+		return NULL;
 	if (*get_text(status, "worker"))
 		return "its process may have other volumes with clients";
-	if (GUARD(UPGRADE_SPARES_CLIENTS, get_number(status, "clients") > has_ublk + has_nbd))
+	if (GUARD(UPGRADE_SPARES_CLIENTS,
+		  unparkable ? json_integer_value(unparkable) > 0
+			     : get_number(status, "clients") > has_ublk + has_nbd))
 		return "it has clients that may not reconnect";
+	if (unparkable &&
+	    get_number(json_object_get(status, "oldest_request"), "age_ms") >= BLOCKED_MS)
+		return "its requests do not end";
 	return NULL;
 }
 
@@ -164,12 +174,13 @@ static bool is_listed(const char *list, const char *name)
 	return false;
 }
 
-/* Unlike a standby, a plain export does not get its volume back from another host. */
+/* Unless it parks its clients, a plain export leaves its volume to one that waits elsewhere. */
 static bool would_lose_volume(const struct upgrade_input *in, const json_t *daemon)
 {
 	const char *unit = get_text(daemon, "unit"), *volume = UNIT_INSTANCE(unit);
 
-	if (!get_number(daemon, "clients") || strncmp(unit, "xbd-export@", strlen("xbd-export@")))
+	if (!get_number(daemon, "clients") || get_flag(daemon, "parks") ||
+	    strncmp(unit, "xbd-export@", strlen("xbd-export@")))
 		return false;
 	FOR_HOSTS (h, in->roster)
 		FOR_ITEMS (other, get_daemons(in, get_text(h, "name")))

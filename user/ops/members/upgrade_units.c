@@ -175,8 +175,9 @@ static void describe_export(struct scan *c, json_t *daemon)
 		(void)daemon_call(&c->s->cl, "standby", volume, "status", &status);
 	/* Until it is ready, an export accepts no clients. */
 	if (status || !strcmp(get_text(daemon, "state"), "running"))
-		SET_FIELDS(daemon, "{s:b, s:I, s:s*}", "owner", is_owner, "clients",
-			   get_number(status, "clients"), "spare",
+		SET_FIELDS(daemon, "{s:b, s:I, s:b, s:s*}", "owner", is_owner, "clients",
+			   get_number(status, "clients"), "parks",
+			   json_object_get(status, "unparkable") != NULL, "spare",
 			   upgrade_judge_clients(status, has_nbd_device(status)));
 }
 

@@ -30,7 +30,8 @@ static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
 			cl, -XBD_EINUSE,
 			"the export of volume %s on this host is stopped or hung: end it first",
 			v->name);
-	if (!err && service_owns_worker(get_text(status, "worker")))
+	if (!err && service_owns_worker(get_text(status, "worker")) &&
+	    !daemon_true(status, "steady"))
 		return refuse_served(cl, v, status);
 	return err ? 0
 		   : cluster_fail(cl, -XBD_EINUSE,

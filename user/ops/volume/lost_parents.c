@@ -170,7 +170,7 @@ static void list_volumes(struct cluster *cl, struct meta_volumes *all)
 	cluster_close(&own);
 }
 
-int lost_parents_declare(struct cluster *cl, const struct meta_volume *v, const char *list)
+static int declare_parents(struct cluster *cl, const struct meta_volume *v, const char *list)
 {
 	AUTO(meta_volumes) all = {0};
 	struct meta_volumes ancestors;
@@ -187,7 +187,8 @@ int lost_parents_declare(struct cluster *cl, const struct meta_volume *v, const 
 	return err ?: declare_all(cl, v, &ancestors, list);
 }
 
-int lost_open_damaged(struct cluster *cl, const struct meta_volume *v, const char *list)
+/* Until then its stores refuse to read its book, which an export needs first. */
+static int open_if_damaged(struct cluster *cl, const struct meta_volume *v, const char *list)
 {
 	AUTO(nodes) nodes = {0};
 	AUTO(nodes) lost = {0};
@@ -198,4 +199,44 @@ int lost_open_damaged(struct cluster *cl, const struct meta_volume *v, const cha
 	if (err || lost_parse(cl, &nodes, list, &lost) || !reaches_damage(&c, &lost))
 		return 0;
 	return declare(cl, v->name, list);
+}
+
+int lost_prepare(struct cluster *cl, const char *volume, const char *list, bool waits)
+{
+	AUTO(meta_volume) v = {0};
+	int err = 0;
+
+	if (!cluster_get_volume(cl, volume, &v)) {
+		if (meta_is_hidden(&v))
+			return declare_parents(cl, &v, list) ?: 1;
+		err = open_if_damaged(cl, &v, list) ?: waits ? take_over_await_free(cl, &v) : 0;
+	}
+	cluster_close(cl);
+	return err;
+}
+
+int lost_adapt_plan(struct cluster *cl, struct volume_plan *p, const char *list)
+{
+	AUTO(copies) copies = {0};
+	AUTO(nodes) nodes = {0};
+	AUTO(nodes) lost = {0};
+	int err = declare_parents(cl, &p->v, list) ?: nodes_load(cl, &nodes);
+	uint8_t any = 0;
+	uint64_t gen;
+
+	err = err ?: lost_parse(cl, &nodes, list, &lost) ?: copies_ask(&copies, cl, &nodes, &p->v);
+	err = err ?: lost_check_missing(&copies, cl, &lost);
+	if (err)
+		return err;
+	gen = lost_next_generation(&copies);
+	for (uint32_t i = 0; i < p->v.nshards; i++) {
+		p->shards[i].lost = lost_find_slots(&lost, &p->v, i);
+		any |= p->shards[i].lost;
+	}
+	for (uint32_t i = 0; any && i < p->v.nshards; i++) {
+		p->shards[i].rec.gen = gen;
+		p->shards[i].raises_gen = true;
+		p->shards[i].after = lost_choose_epoch(&copies, i, p->shards[i].lost, gen);
+	}
+	return 0;
 }

@@ -4,15 +4,18 @@
 #define XBD_OPS_VOLUME_LOST_PARENTS_H
 
 #include "control/query/lost.h"
+#include "volume/plan.h"
 
 /*
- * Declares the disks of the nodes in `list` lost for the deleted ones among v and its ancestors, as
- * far as these cannot be opened otherwise. -EINVAL: a node has no replica of v or of those. The
- * failure of an ancestor is only a note.
+ * Before the export, with the nodes of --lost in `list`: opens the volume without clients if it is
+ * a deleted one, which returns 1, or if its stores have lost metadata. waits: then for its owner.
  */
-int lost_parents_declare(struct cluster *cl, const struct meta_volume *v, const char *list);
-/* Opens v without clients if its stores have lost metadata: until then they refuse to read its
- * book, which an export needs first. */
-int lost_open_damaged(struct cluster *cl, const struct meta_volume *v, const char *list);
+int lost_prepare(struct cluster *cl, const char *volume, const char *list, bool waits);
+/*
+ * Declares the disks lost for its deleted ancestors, as far as these cannot be opened otherwise,
+ * and lets the plan open the volume without them. -EINVAL: a node has no replica of any of these.
+ * The failure of an ancestor is only a note.
+ */
+int lost_adapt_plan(struct cluster *cl, struct volume_plan *p, const char *list);
 
 #endif

@@ -64,13 +64,12 @@ static int check_directories(const char *path, const char *group, gid_t gid, cha
 	return 0;
 }
 
-int client_access_plan_unix(struct client_access *c, const struct conf_export *conf,
+int client_access_plan_unix(struct unix_access *socket, const struct conf_export *conf,
 			    const char *path, char *why, size_t why_size)
 {
 	int err;
 
-	c->conf = conf;
-	c->socket = (struct unix_access){.mode = conf->unix_mode, .group = (gid_t)-1};
+	*socket = (struct unix_access){.mode = conf->unix_mode, .group = (gid_t)-1};
 	if (!conf->unix_group[0])
 		return 0;
 	if (!path)
@@ -81,9 +80,8 @@ int client_access_plan_unix(struct client_access *c, const struct conf_export *c
 			why, why_size, -EINVAL,
 			"unix_mode %04o denies access to the members of unix_group: use 0660",
 			conf->unix_mode);
-	err = find_group(conf->unix_group, &c->socket.group, why, why_size);
-	return err ? err
-		   : check_directories(path, conf->unix_group, c->socket.group, why, why_size);
+	err = find_group(conf->unix_group, &socket->group, why, why_size);
+	return err ? err : check_directories(path, conf->unix_group, socket->group, why, why_size);
 }
 
 static int plan_tls(struct client_access *c, char *why, size_t why_size)
@@ -131,21 +129,12 @@ static int check_exposure(const struct client_access *c, const struct sockaddr_s
 }
 
 int client_access_plan(struct client_access *c, const struct conf_export *conf,
-		       const struct sockaddr_storage *tcp, const char *unix_path, char *why,
-		       size_t why_size)
+		       const struct sockaddr_storage *tcp, char *why, size_t why_size)
 {
 	int err;
 
-	memset(c, 0, sizeof(*c));
-	err = nets_parse(conf->allow, &c->allowed, why, why_size);
-	if (!err)
-		err = client_access_plan_unix(c, conf,
-					      unix_path
-						      ?: conf->vhost_user[0] ? conf->vhost_user
-									     : NULL,
-					      why, why_size);
-	if (!err)
-		err = plan_tls(c, why, why_size);
+	*c = (struct client_access){.conf = conf};
+	err = nets_parse(conf->allow, &c->allowed, why, why_size) ?: plan_tls(c, why, why_size);
 	return err || !tcp ? err : check_exposure(c, tcp, why, why_size);
 }
 
@@ -200,9 +189,9 @@ int client_access_days_left(const struct client_access *c)
 	return until > now ? (int)((until - now) / 86400) : 0;
 }
 
-void client_access_unix_text(const struct client_access *c, char *buf, size_t size)
+void client_access_unix_text(const struct conf_export *conf, char *buf, size_t size)
 {
-	const char *group = c->conf->unix_group;
+	const char *group = conf->unix_group;
 
-	snprintf(buf, size, "mode %04o%s%s", c->socket.mode, group[0] ? ", group " : "", group);
+	snprintf(buf, size, "mode %04o%s%s", conf->unix_mode, group[0] ? ", group " : "", group);
 }

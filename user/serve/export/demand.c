@@ -9,6 +9,7 @@
 #define CATCH_UP_NS (60 * NS_S) /* then the manager or the next client resyncs it */
 #define RECOVERY_NS (60 * NS_S) /* until a silent owner has surely been replaced */
 #define RECLAIM_NS  (60 * NS_S) /* a host that keeps failing gets no volumes back */
+#define PIN_NS	    (3 * NS_S)	/* then its command is taken to be dead */
 #define DELAY_NS    NS_S
 #define SETTLE_NS   (5 * NS_S) /* until the open volume has followed its record */
 
@@ -49,12 +50,20 @@ static enum demand_action note_use(struct demand *d, enum demand_event event,
 	return DEMAND_NOTHING;
 }
 
+static enum demand_action note_pin(struct demand *d, enum demand_event event,
+				   const struct demand_facts *f, uint64_t now)
+{
+	d->pinned_until_ns = event == DEMAND_UNPIN ? 0 : f->is_own ? UINT64_MAX : now + PIN_NS;
+	d->is_steady = event == DEMAND_PIN_STEADY;
+	return note_use(d, event, f, now);
+}
+
 static enum demand_action give_way(struct demand *d, enum demand_event event,
 				   const struct demand_facts *f, uint64_t now)
 {
 	if (f->phase == DEMAND_CLOSING)
 		return DEMAND_NOTHING;
-	if (is_in_use(f))
+	if (is_in_use(f) || GUARD(PIN_KEEPS_OPEN, demand_is_pinned(d, now)))
 		return DEMAND_STAY;
 	/* A closing now would leave it open. */
 	if (event == DEMAND_RELEASE && (f->phase == DEMAND_OPENING || is_recovering(d, f, now)))
@@ -98,6 +107,7 @@ static bool reclaims(struct demand *d, const struct demand_facts *f, uint64_t no
 static enum demand_action pass_second(struct demand *d, const struct demand_facts *f, uint64_t now)
 {
 	d->is_overdue = false;
+	d->is_steady &= demand_is_pinned(d, now);
 	d->waits_since_ns = f->has_waiters ? d->waits_since_ns ?: now : 0;
 	if (f->phase >= DEMAND_PARKING)
 		return DEMAND_NOTHING;
@@ -105,12 +115,11 @@ static enum demand_action pass_second(struct demand *d, const struct demand_fact
 		return DEMAND_CLOSE;
 	if (reclaims(d, f, now))
 		return DEMAND_RECLAIM;
-	if (is_in_use(f) || f->is_summoned) {
+	if (is_in_use(f) || f->is_summoned || demand_is_pinned(d, now)) {
 		d->used_ns = now;
-		return GUARD(DELAY_IS_REPORTED, f->has_waiters) &&
-				       now >= d->waits_since_ns + DELAY_NS
-			       ? DEMAND_REPORT_DELAY
-			       : DEMAND_NOTHING;
+		if (!GUARD(DELAY_IS_REPORTED, f->has_waiters) || now < d->waits_since_ns + DELAY_NS)
+			return DEMAND_NOTHING;
+		return f->is_own && demand_is_open(f->phase) ? DEMAND_ADMIT : DEMAND_REPORT_DELAY;
 	}
 	/* A snapshot's hold must not outlast its readers. */
 	if (f->has_vacated || (f->is_snapshot && d->had_client))
@@ -133,7 +142,9 @@ static enum demand_action await_change(struct demand *d, uint64_t now, enum dema
 static enum demand_action judge_name(struct demand *d, enum demand_event event,
 				     const struct demand_facts *f, uint64_t now)
 {
-	if (event == DEMAND_NAME_SAME)
+	/* A command's sockets belong to the volume that it has opened, whatever its name. */
+	if (event == DEMAND_NAME_SAME ||
+	    (f->is_own && (event != DEMAND_NAME_GROWN || f->is_outgrown)))
 		return DEMAND_ADMIT;
 	if (event == DEMAND_NAME_UNKNOWN)
 		return DEMAND_LOOK_AGAIN;
@@ -165,6 +176,10 @@ enum demand_action demand_step(struct demand *d, enum demand_event event,
 	case DEMAND_RECOVER:
 	case DEMAND_TAKE_OVER:
 		return note_use(d, event, f, now_ns);
+	case DEMAND_PIN:
+	case DEMAND_PIN_STEADY:
+	case DEMAND_UNPIN:
+		return note_pin(d, event, f, now_ns);
 	case DEMAND_YIELD:
 	case DEMAND_RELEASE:
 		return give_way(d, event, f, now_ns);

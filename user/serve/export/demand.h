@@ -22,6 +22,7 @@ enum demand_phase {
 struct demand_facts {
 	enum demand_phase phase;
 	bool is_snapshot;
+	bool is_own; /* to a command that runs this worker: the pin lasts until it closes */
 	bool has_clients;
 	bool has_waiters;    /* connections that it has not adopted yet */
 	bool has_device;     /* which is bound to this process */
@@ -41,6 +42,9 @@ enum demand_event {
 	DEMAND_CONNECT,
 	DEMAND_RECOVER, /* it was left open */
 	DEMAND_TAKE_OVER,
+	DEMAND_PIN,	   /* a command keeps it open, and repeats this every second */
+	DEMAND_PIN_STEADY, /* the same; see volume_set_steady */
+	DEMAND_UNPIN,
 	DEMAND_YIELD,
 	DEMAND_RELEASE, /* the same, but it finishes an opening */
 	DEMAND_MOVE,
@@ -78,6 +82,8 @@ struct demand {
 	uint64_t recovers_until_ns; /* 0 = it has had an owner since it was left open */
 	uint64_t settles_until_ns;  /* for a change that a look-up has shown; 0 = none has */
 	uint64_t reclaims_ns;	    /* 0 = it is no candidate; UINT64_MAX = it has had its turn */
+	uint64_t pinned_until_ns;
+	bool is_steady; /* its pin is */
 	bool had_client;
 	bool is_overdue; /* at the last tick, only a resync has kept it open */
 	bool is_moving;
@@ -85,6 +91,11 @@ struct demand {
 
 enum demand_action demand_step(struct demand *d, enum demand_event event,
 			       const struct demand_facts *f, uint64_t now_ns);
+
+static inline bool demand_is_pinned(const struct demand *d, uint64_t now_ns)
+{
+	return now_ns < d->pinned_until_ns;
+}
 
 static inline bool demand_is_open(enum demand_phase phase)
 {

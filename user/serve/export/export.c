@@ -31,14 +31,13 @@ static int create_frontends(struct export *x)
 	int err = 0;
 
 	x->frontend_args = (struct frontend_args){
-		.conf = volume->opener == OPEN_MAINTENANCE ? NULL : volume->conf,
+		.conf = volume->conf,
 		.volume = volume->volume,
-		.name = x->args->export_name ? x->args->export_name : volume->volume,
+		.name = x->args->export_name,
 		.loop = &x->worker->daemon.loop,
 		.task = volume->task,
 		.calls = &x->worker->hub.calls,
 		.blk = &x->vol.blk,
-		.only_adopts = x->args->parcels,
 	};
 	for (unsigned i = 0; !err && i < EXPORT_FRONTENDS; i++) {
 		struct frontend *f = &x->frontends[i];
@@ -55,8 +54,13 @@ static int create_frontends(struct export *x)
 
 static int listen_for_clients(struct export *x)
 {
-	int err = 0;
+	const struct worker_pins *pins = x->worker->cfg.pins;
+	char why[UNIX_WHY] = "";
+	int err = pins ? pins->listen(pins->ctx, worker_volume_of(x->args)->name, why) : 0;
 
+	if (err)
+		return frontend_listen_failed(&x->frontend_args, err, "cannot listen for clients",
+					      why);
 	FOR_FRONTENDS (f, x)
 		if (!err && f->ops->listen)
 			err = f->ops->listen(f->state);
@@ -65,20 +69,13 @@ static int listen_for_clients(struct export *x)
 
 static void accept_clients(struct export *x)
 {
-	char uri[EXPORT_URI_MAX];
-
 	x->accepts = true;
 	FOR_FRONTENDS (f, x)
 		if (f->ops->accept)
-			f->ops->accept(f->state, uri, sizeof(uri));
+			f->ops->accept(f->state, x->uri, sizeof(x->uri));
 	loop_task_wake(x->args->admits);
-	if (x->args->parcels)
-		export_adopt_parcels(x);
-	else if (x->worker->cfg.is_for_many)
-		log_print_ready(uri);
-	else
-		log_ready(uri);
-	loop_task_wake(&x->worker->report);
+	export_adopt_parcels(x);
+	worker_note_change(worker_volume_of(x->args));
 }
 
 static void handle_acquired(void *ctx, const struct handover_verdict *verdict)
@@ -92,6 +89,7 @@ static void handle_acquired(void *ctx, const struct handover_verdict *verdict)
 		if (f->ops->acquired)
 			f->ops->acquired(f->state);
 	export_resume_device(x, verdict);
+	worker_note_change(worker_volume_of(x->args));
 }
 
 static void log_line(void *ctx, bool warning, const struct log_subject *about, const char *text)
@@ -155,19 +153,7 @@ static void note_error(struct export *x, int err, const char *why)
 /* Returns when it is due again. */
 static uint64_t follow_device(struct export *x)
 {
-	if (x->err || !x->vol.co || x->args->volume.opener == OPEN_MAINTENANCE)
-		return UINT64_MAX;
-	return export_follow_device(x);
-}
-
-/* Will the process still run after this volume has closed? */
-static bool is_outlived(const struct export *x)
-{
-	const struct worker *w = x->worker;
-
-	if (x->err == -EMEDIUMTYPE && x->args->awaits_promotion && !x->is_stopping)
-		return true;
-	return !w->daemon.stopping && (w->cfg.name || w->nactive > 1);
+	return x->err || !x->vol.co ? UINT64_MAX : export_follow_device(x);
 }
 
 /* False = not yet. */
@@ -175,7 +161,8 @@ static bool disconnect_clients(struct export *x)
 {
 	bool is_done = true;
 
-	x->frontend_args.process_continues = is_outlived(x);
+	x->frontend_args.process_continues =
+		x->worker->cfg.is_for_many && !x->worker->daemon.stopping;
 	FOR_FRONTENDS (f, x)
 		is_done &= !f->ops->disconnect || f->ops->disconnect(f->state);
 	return is_done;
@@ -199,13 +186,12 @@ static void begin_sync(struct export *x)
 
 static unsigned choose_stop_ms(struct export *x)
 {
-	if (x->parking == PARKING_DONE)
+	if (x->parking == PARKING_DONE && (x->vol.is_parked || !x->worker->cfg.pins))
 		return PARKED_MS;
-	if (GUARD(SERVICE_CLOSES_AT_ONCE, x->args->parcels != NULL))
+	if (GUARD(SERVICE_CLOSES_AT_ONCE, !x->worker->cfg.pins))
 		return ON_DEMAND_MS;
-	/* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
-	if (x->err || x->args->volume.opener == OPEN_MAINTENANCE || x->worker->is_exit_awaited ||
-	    export_has_clients(x))
+	/* Clients reconnect to the next export. Commands wait for demotions. */
+	if (x->err || x->worker->is_exit_awaited || export_has_clients(x))
 		return VOLUME_STOP_AWAITED_MS;
 	return VOLUME_STOP_MS;
 }
@@ -224,7 +210,7 @@ static bool leaves_clients(struct export *x)
 {
 	struct mapped_device d;
 
-	if (!x->vol.co || x->phase != EXPORT_SERVING || x->args->volume.opener == OPEN_MAINTENANCE)
+	if (!x->vol.co || x->phase != EXPORT_SERVING)
 		return false;
 	if (!x->err && !x->parking) /* one may have left just before the signal */
 		move_requests(x);
@@ -267,7 +253,7 @@ static int open_parts(struct export *x)
 	cfg.channels_max = cfg.conf->export.connections_max + VHOST_CLIENTS_MAX + 1; /* and ublk */
 	if (*cfg.conf->export.tcp)
 		cfg.channels_max += NBD_UNIX_RESERVE;
-	if (x->args->parcels)
+	if (!x->worker->cfg.pins)
 		cfg.channels_max += META_GRANT_CLIENTS_MAX;
 	err = volume_open(&x->vol, &x->worker->daemon.loop, &cfg, &volume_callbacks, x);
 	if (err)
@@ -287,7 +273,7 @@ static int open_sockets(struct export *x)
 		err = may_retry ? -EAGAIN : err;
 	if (err && err != -EAGAIN)
 		log_warn("%s", x->vol.why);
-	if (err || x->args->volume.opener == OPEN_MAINTENANCE)
+	if (err)
 		return err;
 	err = listen_for_clients(x);
 	if (err) /* no command may reach a volume that has not started */
@@ -306,6 +292,7 @@ static void lock_memory(struct worker *w)
 static void try_to_start(struct export *x)
 {
 	const struct volume_config *cfg = &x->args->volume;
+	const struct pin *pin = &worker_volume_of(x->args)->pin;
 	int err = now_of(x) < x->due_ns ? -EAGAIN : open_sockets(x);
 
 	if (err == -EAGAIN && x->tries <= PATIENCE_TRIES) {
@@ -314,16 +301,14 @@ static void try_to_start(struct export *x)
 		loop_task_wake_at(cfg->task, x->due_ns);
 		return;
 	}
-	if (!err && x->args->before_opening)
-		err = x->args->before_opening(x->args->ctx);
+	if (!err && pin->before_opening)
+		err = pin->before_opening(pin->ctx);
 	if (err) {
 		fail_start(x, err);
 		return;
 	}
-	if (cfg->opener != OPEN_MAINTENANCE) {
-		export_adopt_device(x, x->args->parcels && export_has_parked_device(x));
-		export_adopt_writers(x);
-	}
+	export_adopt_device(x, export_has_parked_device(x));
+	export_adopt_writers(x);
 	if (x->vol.stands_by) /* first, so that the opening knows the records of parked writers */
 		accept_clients(x);
 	volume_start(&x->vol);
@@ -437,7 +422,7 @@ static bool close_export(struct export *x)
 	FOR_FRONTENDS (f, x)
 		free(f->state);
 	note_error(x, x->was_fenced ? -XBD_EFENCED : 0, xbd_strerror(-XBD_EFENCED));
-	export_report_wait(x->worker, &x->waiting, true, NULL);
+	waiting_report(&x->waiting, true, NULL);
 	export_prune_writers(x);
 	if (x->line.id)
 		export_leave_device(x, x->err == -XBD_EFENCED || x->err == -EIDRM);

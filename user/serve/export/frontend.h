@@ -15,14 +15,13 @@
 
 /* Everything is borrowed until `destroy`. */
 struct frontend_args {
-	const struct xbd_conf *conf; /* NULL = opened for maintenance: `listen` will not follow */
+	const struct xbd_conf *conf;
 	const char *volume;
 	const char *name; /* that clients ask for */
 	struct loop *loop;
 	struct loop_task *task; /* to be woken by every event that gives `run` or the volume work */
 	struct loop_calls *calls; /* for what may block */
 	struct blk *blk;	  /* usable from `listen` on */
-	bool only_adopts;	  /* the export service has the sockets */
 	bool may_retry;		  /* `listen` will be called again after -EADDRINUSE */
 	bool process_continues;	  /* it outlives the volume; set before `disconnect` */
 };

@@ -99,3 +99,9 @@ void intake_admit_named(struct intake *in)
 {
 	list_append_all(&in->ready, &in->naming);
 }
+
+void intake_drop_named(struct intake *in)
+{
+	LIST_FOR_EACH_SAFE (struct parcel, p, &in->naming, link)
+		parcel_free(p);
+}

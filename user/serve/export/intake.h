@@ -27,5 +27,6 @@ void intake_admit_paths(struct intake *in, const struct xbd_uuid *volume);
 /* Returns whether any connection needs the look-up. */
 bool intake_begin_naming(struct intake *in);
 void intake_admit_named(struct intake *in);
+void intake_drop_named(struct intake *in);
 
 #endif

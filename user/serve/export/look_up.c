@@ -34,15 +34,6 @@ static void keep_note(void *ctx, const char *text)
 		l->notes[i] = strdup(text);
 }
 
-static bool is_worth_waiting(const struct look_up *l)
-{
-	if (!l->waits) /* without a majority it could not serve either */
-		return l->err == -ENOTCONN && l->plan.nnodes;
-	if (strchr(l->opening.name, '@'))
-		return l->err == -ENOTCONN || l->err == META_EUNREACHABLE;
-	return !l->opening.is_refused && !(l->err == -XBD_ENOTFOUND && l->needs_record);
-}
-
 static int load_plan(struct look_up *l)
 {
 	return l->only_identifies ? volume_plan_look_up(&l->plan, &l->cl, &l->opening)
@@ -69,8 +60,8 @@ static int load_quickly(struct look_up *l)
 	err = load_plan(l);
 	if (!err && are_stores_silent(l))
 		err = -ENOTCONN;
-	if (!err && !l->plan.snapshot && !l->only_identifies)
-		l->opening.epoch = take_over_find_unclosed(&l->cl, &l->plan.v);
+	if (!err && !l->plan.snapshot && !l->only_identifies && opener_is_on_demand(l->opener))
+		l->free_epoch = take_over_find_unclosed(&l->cl, &l->plan.v);
 	l->conf.etcd.timeout_ms = etcd_ms;
 	l->opening.timeout_ms = nodes_ms;
 	l->cl.awaits_once = false;
@@ -114,6 +105,11 @@ static bool may_succeed_later(struct look_up *l, bool keeps_clients)
 		l->key_requests < KEY_REQUESTS_MAX || !(l->attempts % KEY_REQUEST_EVERY);
 
 	if (l->err == -ENOTCONN || l->err == META_EUNREACHABLE)
+		return opener_is_on_demand(l->opener) || l->pin.waits ||
+		       (l->err == -ENOTCONN && l->plan.nnodes);
+	if (l->pin.waits && !l->opening.is_refused &&
+	    (l->err == -XBD_EINUSE || !strchr(l->name, '@')) &&
+	    !(l->err == -XBD_ENOTFOUND && l->pin.needs_record))
 		return true;
 	if (l->err == -EACCES && l->opening.is_refused && may_ask_root &&
 	    root_request_send(l->plan.v.name)) {
@@ -134,58 +130,68 @@ static bool find_device_volume(struct look_up *l)
 	       line_read_volume(path, &l->opening.volume);
 }
 
-static void look_up_on_demand(struct look_up *l)
+/* A standby would first watch the last owner, and would leave the volume to a repair. */
+static void find_free_epoch(struct look_up *l, bool is_first)
 {
-	bool is_first = !l->attempts++, is_parked = l->opener == OPEN_PARKED;
-	bool keeps_clients = is_parked || (!l->only_identifies && find_device_volume(l));
-	/* The last worker has kept the copy current, and all of its volumes come at once. */
-	bool uses_copy =
-		is_first && is_parked && !meta_last_copy_load_own(&l->cl.meta, &l->conf, l->name);
+	uint32_t epoch;
 
-	l->cl.uses_copy = uses_copy;
-	l->opening.epoch = 0;
-	l->err = load_quickly(l);
-	if (may_blame_haste(l->err)) {
-		cluster_close(&l->cl);
-		l->err = load_plan(l);
-	}
 	/* Once only, and never after a wait: the caller may have given up by then. */
-	if (!l->err && is_first && l->opener == OPEN_SUMMONED && !l->plan.snapshot)
-		(void)take_over_query_epoch(&l->cl, &l->plan.v, OPENER_FORCED, &l->opening.epoch);
-	l->is_named = !l->err && !uses_copy && !l->plan.is_renamed && is_name_current(l);
-	l->is_worth_waiting = l->err && may_succeed_later(l, keeps_clients);
+	if (l->opener == OPEN_SUMMONED && is_first)
+		(void)take_over_query_epoch(&l->cl, &l->plan.v, OPENER_FORCED, &l->free_epoch);
+	else if (l->opener == OPEN_STANDBY && !l->pin.stands_by &&
+		 !take_over_query_epoch(&l->cl, &l->plan.v, OPENER_WAITING, &epoch))
+		l->free_epoch = epoch;
 }
 
-static void look_up_for_export(struct look_up *l)
+/* Last, so that a command which fails takes nothing from the host's service. */
+static int claim_sockets(struct look_up *l)
 {
-	struct volume_opening *o = &l->opening;
-	struct mapped_device d;
+	char path[ADMIN_PATH_MAX];
+	int err = l->plan.snapshot ? 0 : clients_check_local(&l->cl, &l->plan.v);
 
-	for (;; o->opener = OPENER_FORCED) {
-		l->err = volume_plan_open(&l->plan, &l->cl, o);
-		l->is_worth_waiting = l->err && is_worth_waiting(l);
-		if (!l->is_worth_waiting || o->opener != OPENER_WAITING)
-			break;
-		if (l->err == -EBUSY && !l->declares_lost && device_list(o->name, &d, 1))
-			l->opener = OPEN_WAITING_DEVICE;
-		else if (!l->declares_lost || l->err != -ENOTCONN)
-			break; /* with --lost, the coordinator waits for the other disks */
-	}
-	if (!l->err && !l->plan.snapshot && (l->err = clients_check_local(&l->cl, &l->plan.v)))
-		l->is_worth_waiting = l->waits;
-	l->is_in_service = !l->err && (l->err = service_yield(&l->cl, l->name));
-	l->is_worth_waiting |= l->is_in_service && l->waits;
+	if (err)
+		return err;
+	err = service_yield(&l->cl, l->name);
+	l->is_in_service = err;
+	if (!err && l->pin.waits && !l->pin.stands_by &&
+	    !admin_path(path, sizeof(path), l->conf.run_dir, "export", l->plan.label) &&
+	    !admin_probe(path))
+		return cluster_fail(&l->cl, -XBD_EINUSE,
+				    "another process uses volume %s: waiting until it stops",
+				    l->name);
+	return err;
 }
 
 static void run_attempt(struct loop_call *call)
 {
 	struct look_up *l = container_of(call, struct look_up, call);
+	bool is_first = !l->attempts++, is_parked = l->opener == OPEN_PARKED;
+	bool is_on_demand = opener_is_on_demand(l->opener);
+	bool keeps_clients =
+		is_parked || (is_on_demand && !l->only_identifies && find_device_volume(l));
+	/* The last worker has kept the copy current, and all of its volumes come at once. */
+	bool uses_copy =
+		is_first && is_parked && !meta_last_copy_load_own(&l->cl.meta, &l->conf, l->name);
 
 	l->cl.stop_fd = call->stop_fd;
-	if (opener_is_on_demand(l->opener))
-		look_up_on_demand(l);
-	else
-		look_up_for_export(l);
+	l->cl.uses_copy = uses_copy;
+	l->opening.opener = opener_rules(l->opener).check;
+	l->opening.is_refused = l->opening.is_admitted = false;
+	l->free_epoch = 0;
+	l->err = load_quickly(l);
+	if (may_blame_haste(l->err)) {
+		cluster_close(&l->cl);
+		l->err = load_plan(l);
+	}
+	l->is_in_service = false;
+	if (!l->err && l->is_own && !is_parked)
+		l->err = claim_sockets(l);
+	else if (!l->err && l->is_own) /* the service may have offered it during the restart */
+		(void)service_yield(&l->cl, l->name);
+	if (!l->err && !l->plan.snapshot)
+		find_free_epoch(l, is_first);
+	l->is_named = !l->err && !uses_copy && !l->plan.is_renamed && is_name_current(l);
+	l->is_worth_waiting = l->err && may_succeed_later(l, keeps_clients);
 	cluster_close(&l->cl); /* the next attempt reads all again: nodes may have new addresses */
 }
 
@@ -219,8 +225,8 @@ struct look_up *look_up_new(struct hub *hub, struct loop_task *task, const char 
 	return l;
 }
 
-/* A directory stands for a socket in it. A path that is cut here is too long for a socket. */
-static void name_socket(char path[CONF_PATH_MAX], const char *label, const char *suffix)
+/* A path that is cut here is too long for a socket. */
+void look_up_name_socket(char path[CONF_PATH_MAX], const char *label, const char *suffix)
 {
 	size_t len = strlen(path);
 
@@ -239,16 +245,19 @@ static void choose_lent_key(struct conf_export *c, const char *volume)
 	c->volume_key_command[0] = 0;
 }
 
-void look_up_adapt_settings(struct look_up *l, const char *label, bool on_demand)
+void look_up_adapt_settings(struct look_up *l, const char *label, const struct pin *pin)
 {
 	char owner[XBD_NAME_MAX + 1] = "";
 
-	if (on_demand && strchr(l->name, '@')) { /* it has its volume's NBD socket */
+	if (!pin && strchr(l->name, '@')) { /* it has its volume's NBD socket */
 		snprintf(owner, sizeof(owner), "%.*s", (int)strcspn(l->name, "@"), l->name);
 		l->conf.export.vhost_user[0] = 0;
 	}
-	name_socket(l->conf.export.unix_socket, *owner ? owner : label, "nbd");
-	name_socket(l->conf.export.vhost_user, label, "vhost");
-	if (on_demand)
+	look_up_name_socket(l->conf.export.unix_socket, *owner ? owner : label, "nbd");
+	look_up_name_socket(l->conf.export.vhost_user, label, "vhost");
+	l->is_own = pin;
+	if (pin)
+		l->pin = *pin;
+	else
 		choose_lent_key(&l->conf.export, *owner ? owner : label);
 }

@@ -190,8 +190,7 @@ void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch)
 {
 	struct export *x = ctx;
 
-	if (x->args->volume.opener != OPEN_MAINTENANCE)
-		log_line_error(x, line_own(&x->line, before, epoch));
+	log_line_error(x, line_own(&x->line, before, epoch));
 }
 
 static void save_epochs(struct export *x)

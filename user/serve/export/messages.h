@@ -18,6 +18,7 @@
 	X(json, parked, "parked", OPTIONAL)                                                        \
 	X(flag, keeps_device, "keeps_device", OPTIONAL)                                            \
 	X(flag, is_greeted, "greeted", OPTIONAL)                                                   \
+	X(text, pin, "pin", OPTIONAL)                                                              \
 	X(flag, takes_over, "takes_over", OPTIONAL)                                                \
 	X(flag, recovers, "recovers", OPTIONAL)
 PARCEL_OBJECT(cargo, CARGO_FIELDS)

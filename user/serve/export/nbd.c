@@ -5,10 +5,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "control/admin/admin.h"
 #include "base/error.h"
 #include "serve/export/client_access.h"
 #include "serve/export/private.h"
+#include "serve/export/worker_private.h"
 #include "serve/frontend/nbd/parking.h"
 #include "sys/io/log.h"
 
@@ -16,49 +16,24 @@
 
 struct nbd_front {
 	const struct frontend_args *args;
-	struct nbd_server *nbd; /* NULL = not listening */
-	bool accepts;
-	struct access_request at;
-	struct nbd_ticket ticket; /* for the next status */
+	struct nbd_server *nbd;	     /* NULL = not listening */
+	const char *unix_path;	     /* "" = none */
+	struct sockaddr_storage tcp; /* ss_family 0 = none */
+	struct nbd_ticket ticket;    /* for the next status */
 	char tcp_text[XBD_ADDR_TEXT];
 	struct client_access clients;
 };
 
-static int plan_sockets(struct nbd_front *x, char *why, size_t why_size)
-{
-	const struct conf_export *c = &x->args->conf->export;
-	socklen_t len;
-	int err, n = 0;
-
-	if (c->tcp[0]) {
-		err = text_addr(c->tcp, NBD_PORT, &x->at.tcp, &len, why, why_size);
-		if (err)
-			return err;
-	}
-	if (c->unix_socket[0])
-		n = snprintf(x->at.unix_path, sizeof(x->at.unix_path), "%s", c->unix_socket);
-	else if (!c->tcp[0])
-		n = snprintf(x->at.unix_path, sizeof(x->at.unix_path), "%s/%s.nbd",
-			     x->args->conf->run_dir, x->args->volume);
-	if (n < 0 || n >= ADMIN_PATH_MAX)
-		return text_why(why, why_size, -ENAMETOOLONG,
-				"%s: the path of a Unix socket has at most %d characters",
-				x->at.unix_path, ADMIN_PATH_MAX - 1);
-	if (c->vhost_user[0] && !strcmp(c->vhost_user, x->at.unix_path))
-		return text_why(why, why_size, -EINVAL,
-				"%s is also the vhost-user socket: use another path",
-				x->at.unix_path);
-	return client_access_prepare(&x->clients, x->args, &x->at, why);
-}
-
 static int create_front(void *state, const struct frontend_args *args)
 {
+	const struct conf_export *c = &args->conf->export;
 	struct nbd_front *x = state;
 	char why[CLIENT_ACCESS_WHY] = "";
-	int err;
+	int err = *c->tcp ? text_addr(c->tcp, NBD_PORT, &x->tcp, NULL, why, sizeof(why)) : 0;
 
 	x->args = args;
-	err = args->conf ? plan_sockets(x, why, sizeof(why)) : 0;
+	x->unix_path = c->unix_socket;
+	err = err ?: client_access_prepare(&x->clients, args, *c->tcp ? &x->tcp : NULL, why);
 	return err && err != -EINPROGRESS ? log_failed(err, "NBD socket", why) : err;
 }
 
@@ -99,9 +74,7 @@ static int open_server(void *state)
 	struct nbd_server_config cfg = {
 		.export = {.name = x->args->name},
 		.callbacks = {.ctx = x, .admit = is_allowed, .report = log_report},
-		.unix_path = x->at.unix_path[0] ? x->at.unix_path : NULL,
-		.unix_access = &x->clients.socket,
-		.tcp = x->at.tcp.ss_family ? &x->at.tcp : NULL,
+		.tcp = x->tcp.ss_family ? &x->tcp : NULL,
 		.credentials = x->clients.credentials,
 		.calls = x->args->calls,
 		.tcp_tls = x->clients.tls_required,
@@ -109,8 +82,10 @@ static int open_server(void *state)
 		.conns_max = c->connections_max,
 		.handshake_ms = c->handshake_ms,
 		.task = x->args->task,
-		.only_adopts = x->args->only_adopts,
-		.accepts_later = true,
+		/* In the host's service, a snapshot's clients come from the socket of its volume.
+		 */
+		.requires_name =
+			!export_of(x->args)->worker->cfg.pins && strchr(x->args->name, '@'),
 	};
 	char why[NBD_WHY];
 	int err;
@@ -122,9 +97,9 @@ static int open_server(void *state)
 	err = nbd_server_open(&x->nbd, x->args->loop, x->args->blk, &cfg, why);
 	if (err)
 		return frontend_listen_failed(x->args, err, "cannot listen for NBD clients", why);
-	if (x->at.tcp.ss_family) {
-		addr_set_port(&x->at.tcp, nbd_server_port(x->nbd));
-		text_addr_format((const struct sockaddr *)&x->at.tcp, x->tcp_text,
+	if (x->tcp.ss_family) {
+		addr_set_port(&x->tcp, nbd_server_port(x->nbd));
+		text_addr_format((const struct sockaddr *)&x->tcp, x->tcp_text,
 				 sizeof(x->tcp_text));
 	}
 	return 0;
@@ -151,11 +126,11 @@ static void format_uri(const struct nbd_front *x, char *buf, size_t size)
 {
 	size_t at;
 
-	if (x->at.unix_path[0]) {
+	if (x->unix_path[0]) {
 		at = (size_t)snprintf(buf, size, "nbd+unix:///");
 		at = append_escaped(buf, size, at, x->args->name);
 		at += (size_t)snprintf(buf + at, size - at, "?socket=");
-		append_escaped(buf, size, at, x->at.unix_path);
+		append_escaped(buf, size, at, x->unix_path);
 	} else {
 		at = (size_t)snprintf(buf, size, "nbd%s://%s/", x->clients.credentials ? "s" : "",
 				      x->tcp_text);
@@ -167,7 +142,6 @@ static void accept_clients(void *state, char *uri, size_t size)
 {
 	struct nbd_front *x = state;
 
-	x->accepts = true;
 	nbd_server_accept(x->nbd);
 	format_uri(x, uri, size);
 }
@@ -248,18 +222,18 @@ static void add_address(json_t *list, const char *address, const char *access)
 /* Where clients connect, and which of them may. */
 static json_t *access_json(const struct nbd_front *x)
 {
-	char address[sizeof(x->at.unix_path) + 16], access[1024];
+	char address[CONF_PATH_MAX + 16], access[1024];
 	int days = client_access_days_left(&x->clients);
 	json_t *j = json_array();
 
-	if (!x->accepts)
+	if (!export_of(x->args)->accepts)
 		return j;
-	if (x->at.unix_path[0]) {
-		snprintf(address, sizeof(address), "unix:%s", x->at.unix_path);
-		client_access_unix_text(&x->clients, access, sizeof(access));
+	if (x->unix_path[0]) {
+		snprintf(address, sizeof(address), "unix:%s", x->unix_path);
+		client_access_unix_text(&x->args->conf->export, access, sizeof(access));
 		add_address(j, address, access);
 	}
-	if (x->at.tcp.ss_family) {
+	if (x->tcp.ss_family) {
 		snprintf(address, sizeof(address), "tcp:%s", x->tcp_text);
 		client_access_tcp_text(&x->clients, access, sizeof(access));
 		add_address(j, address, access);
@@ -303,6 +277,7 @@ static void add_status(void *state, json_t *reply)
 {
 	struct nbd_front *x = state;
 	json_t *access = access_json(x), *listen = json_array();
+	const struct worker_pins *pins = export_of(x->args)->worker->cfg.pins;
 	uint64_t pid = x->nbd ? nbd_server_find_process(x->nbd) : 0;
 
 	for (size_t i = 0; i < json_array_size(access); i++)
@@ -312,6 +287,10 @@ static void add_status(void *state, json_t *reply)
 	if (x->clients.credentials)
 		json_object_set_new(reply, "tls", tls_json(x->clients.credentials));
 	json_object_set_new(reply, "access", access);
+	/* Absent: a restart breaks all connections. */
+	if (x->nbd && (!pins || pins->may_park))
+		json_object_set_new(reply, "unparkable",
+				    json_integer(nbd_server_bound_conns(x->nbd)));
 	if (pid)
 		json_object_set_new(reply, "client_pid", json_integer((json_int_t)pid));
 	(void)is_status_ready(x); /* a caller that cannot wait gets the result next time */

@@ -65,7 +65,8 @@ static void run_tick(struct link *l, uint64_t now)
 		l->recovers_until_ns = now + TICK_NS + BLOCKED_NS;
 	l->ticked_ns = now;
 	l->cpu_ns = cpu_ns;
-	if (list_is_empty(&l->worker->volumes)) /* or the first client would wait for that */
+	if (!l->worker->nvolumes &&
+	    !l->worker->cfg.pins) /* or the first client would wait for that */
 		meta_preload(l->worker->cfg.conf->meta);
 	FOR_WORKER_VOLUMES (v, l->worker) {
 		if (on_demand_tick(v) && percent >= BUSY_PERCENT) {
@@ -75,6 +76,8 @@ static void run_tick(struct link *l, uint64_t now)
 		may_restart =
 			may_restart && percent >= BUSY_PERCENT && on_demand_survives_restart(v);
 	}
+	if (l->worker->cfg.pins) /* it is the only one */
+		return;
 	on_demand_post(l, NEWS_LOAD,
 		       (struct news){.percent = percent,
 				     .active = active,
@@ -117,9 +120,8 @@ static void run_link(struct loop_task *t)
  * Orders and requests that came during a stall look new, so their wait is not reported yet. The
  * stall lasts for the status until they are served, or old enough.
  */
-static bool is_status_ready(void *link)
+static bool is_status_ready(const struct link *l)
 {
-	const struct link *l = link;
 	uint64_t now = daemon_now(&l->worker->daemon);
 	bool has_waiters = false;
 
@@ -128,6 +130,14 @@ static bool is_status_ready(void *link)
 	FOR_WORKER_VOLUMES (v, l->worker)
 		has_waiters |= now < l->recovers_until_ns && on_demand_has_waiters(v);
 	return !has_waiters && now - l->ticked_ns < TICK_NS + BLOCKED_NS;
+}
+
+static json_t *handle_status(void *worker, const json_t *req)
+{
+	const struct worker *w = worker;
+
+	return is_status_ready(w->demand.ctx) ? worker_describe(w, get_text(req, "volume"))
+					      : admin_later;
 }
 
 static void wake_link(void *link)
@@ -148,12 +158,12 @@ static int move_standard_fd(int fd)
 	return copy;
 }
 
-static int serve_link(struct link *l)
+int on_demand_serve(struct worker *w, int orders, int mailbox)
 {
-	struct worker *w = l->worker;
+	struct link link = {.worker = w, .orders = orders, .mailbox = mailbox}, *l = &link;
 	int err;
 
-	w->demand = (struct worker_demand){l, on_demand_end, take_last_orders, is_status_ready};
+	w->demand = (struct worker_demand){l, on_demand_end, take_last_orders};
 	l->ticked_ns = daemon_now(&w->daemon);
 	loop_task_init(&l->task, &w->tasks, run_link);
 	loop_task_wake(&l->task);
@@ -171,22 +181,22 @@ static int serve_link(struct link *l)
 
 int on_demand_run(const char *name)
 {
+	static const struct admin_handler handlers[] = {{"status", handle_status}, {NULL, NULL}};
+	int orders = move_standard_fd(STDIN_FILENO), mailbox = move_standard_fd(STDOUT_FILENO);
 	struct xbd_conf conf;
-	struct link l = {.orders = move_standard_fd(STDIN_FILENO),
-			 .mailbox = move_standard_fd(STDOUT_FILENO)};
+	struct worker *w;
 	int err;
 
 	log_open(LOG_WORKER, name, false);
 	(void)prctl(PR_SET_NAME, "xbd-worker"); /* in place of "exe" */
 	unsetenv("NOTIFY_SOCKET");
-	if (l.orders < 0 || l.mailbox < 0)
-		return log_failed(l.orders < 0 ? l.orders : l.mailbox,
-				  "cannot redirect to /dev/null", NULL);
-	if (recv(l.orders, &conf, sizeof(conf), MSG_TRUNC) != sizeof(conf))
+	if (orders < 0 || mailbox < 0)
+		return log_failed(orders < 0 ? orders : mailbox, "cannot redirect to /dev/null",
+				  NULL);
+	if (recv(orders, &conf, sizeof(conf), MSG_TRUNC) != sizeof(conf))
 		return log_failed(-EPROTO, "cannot start", "only \"xbd service run\" starts this");
-	err = worker_new(&l.worker,
-			 &(struct worker_config){.conf = &conf, .is_for_many = true, .name = name});
-	err = err ?: serve_link(&l);
-	worker_free(l.worker);
+	err = worker_new(&w, &(struct worker_config){.conf = &conf, .is_for_many = true});
+	err = err ?: worker_listen(w, name, handlers, w) ?: on_demand_serve(w, orders, mailbox);
+	worker_free(w);
 	return err;
 }

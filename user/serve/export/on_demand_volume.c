@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/guard.h"
 #include "control/query/look_up.h"
+#include "control/query/service.h"
 #include "serve/export/on_demand_private.h"
 
 #define MOVE_MS	     200u
@@ -56,6 +57,7 @@ void on_demand_end(void *link, struct worker_volume *v, int err)
 	const char *why = err && !v->is_stopping && !v->demand.was_open ? v->why : NULL;
 	const char *for_new = v->look_up->opener == OPEN_PARKED ? NULL : why;
 	struct volume_demand *d = &v->demand;
+	const struct worker_pins *pins = v->worker->cfg.pins;
 	struct mapped_device device;
 
 	return_parcels(v, &d->intake.ready, why);
@@ -73,6 +75,8 @@ void on_demand_end(void *link, struct worker_volume *v, int err)
 				     .refusal = for_new,
 				     .error = (uint64_t)-(v->look_up->err ?: err)},
 		       NULL);
+	if (pins)
+		pins->ended(pins->ctx, v->name, err, v->why);
 	end_naming(d);
 	loop_task_cancel(&d->task);
 	json_decref(d->grants.clients);
@@ -100,6 +104,7 @@ static struct demand_facts observe(struct worker_volume *v)
 {
 	struct demand_facts f = {.phase = find_phase(v),
 				 .is_snapshot = strchr(v->name, '@'),
+				 .is_own = v->worker->cfg.pins,
 				 .has_waiters = intake_has_clients(&v->demand.intake),
 				 .has_remote_nbd = v->demand.has_remote_nbd};
 	uint64_t now = daemon_now(&v->worker->daemon);
@@ -194,6 +199,8 @@ void on_demand_handle(struct worker_volume *v, enum demand_event event)
 		loop_task_wake(&v->task);
 		break;
 	case DEMAND_ADMIT:
+		if (facts.is_own) /* it needs the look-up only for the size */
+			(void)intake_begin_naming(&v->demand.intake);
 		intake_admit_named(&v->demand.intake);
 		adopt_ready(v);
 		break;
@@ -206,6 +213,8 @@ void on_demand_handle(struct worker_volume *v, enum demand_event event)
 		loop_task_wake(&v->task);
 		break;
 	}
+	if (v->export && v->export->vol.co)
+		volume_set_steady(&v->export->vol, v->demand.state.is_steady);
 	log_select(before);
 }
 
@@ -307,17 +316,30 @@ static void apply_grants(struct worker_volume *v)
 	d->confirmed = confirmed;
 }
 
+/* An order may have crossed the end of a pin, whose options must hold for all its clients. */
 static struct worker_volume *add_volume(struct link *l, const char *name, bool takes_over,
 					char why[WORKER_WHY_MAX])
 {
-	const struct worker_request r = {
-		.name = name, .takes_over = takes_over && !strchr(name, '@'), .on_demand = true};
-	struct worker_volume *v;
+	struct worker *w = l->worker;
+	const struct pin on_demand = {.takes_over = takes_over && !strchr(name, '@')};
+	const struct pin *pin =
+		w->cfg.pins ? w->cfg.pins->find(w->cfg.pins->ctx, name) : &on_demand;
+	struct worker_volume *v = NULL;
 
-	if (worker_check_name(name, why) || worker_add(l->worker, &r, why))
+	if (w->daemon.stopping || !pin)
+		snprintf(why, WORKER_WHY_MAX, "the export of %s has stopped", name);
+	else if (w->nvolumes == WORKER_VOLUMES_MAX)
+		snprintf(why, WORKER_WHY_MAX, "worker %s has %u volumes, which is the limit",
+			 w->name, WORKER_VOLUMES_MAX);
+	else if (!(v = worker_volume_add(w, name, pin)))
+		snprintf(why, WORKER_WHY_MAX, "out of memory");
+	if (!v && pin && w->cfg.pins && !w->daemon.stopping)
+		w->cfg.pins->ended(w->cfg.pins->ctx, name, -ENOMEM, why);
+	if (!v)
 		return NULL;
-	v = worker_find(l->worker, name);
-	loop_task_init(&v->demand.task, &l->worker->tasks, admit_connections);
+	loop_task_init(&v->demand.task, &w->tasks, admit_connections);
+	if (w->cfg.pins)
+		on_demand_handle(v, pin->stands_by ? DEMAND_PIN : DEMAND_PIN_STEADY);
 	return v;
 }
 
@@ -344,6 +366,10 @@ static enum demand_event name_order(const struct cargo *c)
 {
 	if (c->takes_over)
 		return DEMAND_TAKE_OVER;
+	if (*c->pin)
+		return !strcmp(c->pin, SERVICE_PIN_WAIT)      ? DEMAND_PIN_STEADY
+		       : !strcmp(c->pin, SERVICE_PIN_STANDBY) ? DEMAND_PIN
+							      : DEMAND_UNPIN;
 	if (c->recovers)
 		return DEMAND_RECOVER;
 	return c->connections ? DEMAND_CONNECT : DEMAND_OPEN;

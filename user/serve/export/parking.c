@@ -15,7 +15,7 @@
 
 void export_begin_parking(struct export *x, unsigned timeout_ms, enum export_parking how)
 {
-	XBD_ASSERT(x->args->parcels && x->phase == EXPORT_SERVING);
+	XBD_ASSERT(x->phase == EXPORT_SERVING);
 	x->park_until_ns = loop_now(x->frontend_args.loop) + timeout_ms * NS_MS;
 	x->parking = how;
 	x->had_active_path = blk_has_path(&x->vol.blk, BLK_PATH_ACTIVE);

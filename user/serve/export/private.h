@@ -57,6 +57,7 @@ struct export
 	struct frontend frontends[EXPORT_FRONTENDS];
 	unsigned nfrontends;
 	bool accepts;
+	char uri[EXPORT_URI_MAX]; /* from then on */
 	struct waiting waiting;
 	const char *wait; /* as the volume has last reported it */
 	bool is_wait_normal;
@@ -64,7 +65,11 @@ struct export
 	char line_path[ADMIN_PATH_MAX];
 	struct line line;	  /* this host's writer generation */
 	uint64_t mapped_until_ns; /* caches a positive export_is_mapped */
-	int err;		  /* why it ends */
+	/*
+	 * Why it ends; 0 = as asked. Besides those of its start: -XBD_EFENCED, -ETIMEDOUT (requests
+	 * were unfinished), and -EIDRM and -EMEDIUMTYPE as from volume_run_standby().
+	 */
+	int err;
 	char why[512];		  /* ... as one line */
 	uint64_t saved_epochs;	  /* vol.epochs_served when `served` was written */
 	uint64_t device_check_ns; /* when to check again that the device still waits */
@@ -92,7 +97,7 @@ static inline struct export *export_of(const struct frontend_args *args)
 
 /* export.c. It runs in args->volume.task. NULL = out of memory. */
 struct export *export_new(struct worker *w, const struct export_args *args, struct log_source *log);
-/* One run of the task. True: it has closed, x->err is as from export_run(), and free() follows. */
+/* One run of the task. True: it has closed, and free() follows. */
 bool export_step(struct export *x);
 void export_stop(struct export *x);
 
@@ -112,8 +117,6 @@ bool export_needs_process(const struct export *x);
 bool export_has_clients(struct export *x);
 /* Also those in their handshake. */
 bool export_has_connections(const struct export *x);
-/* As waiting_report(), and also to the service manager. */
-void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text);
 /* See struct volume_ops. */
 void export_note_wait(void *ctx, bool well, const char *text);
 /* Why new clients are refused or wait, for a while. why: NULL = that time may be over. */

@@ -7,7 +7,6 @@
 #include "serve/export/messages.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
-#include "sys/io/service.h"
 
 unsigned export_count_clients(struct export *x)
 {
@@ -37,21 +36,6 @@ bool export_needs_process(const struct export *x)
 	return false;
 }
 
-void export_report_wait(struct worker *worker, struct waiting *w, bool well, const char *text)
-{
-	char status[VOLUME_WHY_MAX];
-
-	if (!text && !w->is_reported)
-		return;
-	waiting_report(w, well, text);
-	if (worker->cfg.is_for_many) {
-		loop_task_wake(&worker->report);
-		return;
-	}
-	snprintf(status, sizeof(status), "STATUS=%s", text ?: "");
-	service_tell(status);
-}
-
 void export_note_wait(void *ctx, bool well, const char *text)
 {
 	struct export *x = ctx;
@@ -59,7 +43,8 @@ void export_note_wait(void *ctx, bool well, const char *text)
 	x->wait = text;
 	x->is_wait_normal = well;
 	if (!x->refused_until_ns)
-		export_report_wait(x->worker, &x->waiting, well, text);
+		waiting_report(&x->waiting, well, text);
+	worker_note_change(worker_volume_of(x->args));
 }
 
 void export_report_refusal(struct export *x, const char *why, uint64_t for_ns)
@@ -68,7 +53,7 @@ void export_report_refusal(struct export *x, const char *why, uint64_t for_ns)
 
 	if (why) {
 		x->refused_until_ns = now + for_ns;
-		export_report_wait(x->worker, &x->waiting, false, why);
+		waiting_report(&x->waiting, false, why);
 	} else if (x->refused_until_ns && now >= x->refused_until_ns) {
 		x->refused_until_ns = 0;
 		export_note_wait(x, x->is_wait_normal, x->wait);
@@ -85,6 +70,8 @@ void export_add_status(void *ctx, json_t *reply)
 	json_object_set_new(reply, "backend", json_string(backend));
 	if (x->worker->cfg.is_for_many)
 		json_object_set_new(reply, "worker", json_string(x->worker->name));
+	if (worker_volume_of(x->args)->demand.state.is_steady)
+		json_object_set_new(reply, "steady", json_true());
 	export_add_device_status(x, reply);
 	FOR_FRONTENDS (f, x)
 		if (f->ops->add_status)

@@ -9,7 +9,7 @@
 
 struct ublk_front {
 	const struct frontend_args *args;
-	bool accepts, is_stopping;
+	bool is_stopping;
 	uint64_t size; /* of the volume, as last reported to the device */
 	struct blk_stats stats;
 	struct ublk_server *server; /* NULL = it has had no device */
@@ -19,17 +19,6 @@ static int create_front(void *state, const struct frontend_args *args)
 {
 	((struct ublk_front *)state)->args = args;
 	return 0;
-}
-
-static int open_server(void *state)
-{
-	return 0;
-}
-
-/* NOLINTNEXTLINE(readability-non-const-parameter): as in struct frontend_ops */
-static void accept_clients(void *state, char *uri, size_t size)
-{
-	((struct ublk_front *)state)->accepts = true;
 }
 
 static void run_server(void *state)
@@ -95,8 +84,7 @@ static const char *describe_device(const struct ublk_front *u)
 
 	if (count_clients(u))
 		return "attached";
-	if (!u->args->conf || !export_look_up_device(export_of(u->args), &d) || !d.is_ublk ||
-	    !d.size)
+	if (!export_look_up_device(export_of(u->args), &d) || !d.is_ublk || !d.size)
 		return "none";
 	return u->server && u->server->attached ? "aborted" : "detached";
 }
@@ -131,7 +119,7 @@ static const char *attach_device(struct ublk_front *u, const json_t *req)
 			&backend))
 		return "the request is incomplete";
 	is_kept = export_name_device(x, own);
-	if (!u->accepts || (!is_kept && blk_is_holding(u->args->blk)) || strcmp(backend, own))
+	if (!x->accepts || (!is_kept && blk_is_holding(u->args->blk)) || strcmp(backend, own))
 		return "another host has used the volume meanwhile";
 	u->server =
 		u->server ?: ublk_server_new(u->args->loop, u->args->task, u->args->blk, &u->stats);
@@ -166,8 +154,6 @@ static json_t *control_server(void *state, const char *action, const json_t *req
 const struct frontend_ops ublk_frontend = {
 	.state_bytes = sizeof(struct ublk_front),
 	.create = create_front,
-	.listen = open_server,
-	.accept = accept_clients,
 	.run = run_server,
 	.has_work = has_work,
 	.drain = drain_server,

@@ -9,10 +9,7 @@
 
 struct vhost_front {
 	const struct frontend_args *args;
-	const char *path;	     /* NULL = not configured */
-	struct vhost_server *server; /* NULL = not listening */
-	bool accepts;
-	struct client_access clients;
+	struct vhost_server *server; /* NULL = it has no socket */
 	struct blk_stats stats;
 };
 
@@ -27,18 +24,8 @@ static void save_writer(void *ctx, struct writer_record *record)
 
 static int create_front(void *state, const struct frontend_args *args)
 {
-	struct vhost_front *v = state;
-	struct access_request r = {.is_only_unix = true};
-	char why[CLIENT_ACCESS_WHY] = "";
-	int err;
-
-	v->args = args;
-	if (!args->conf || !args->conf->export.vhost_user[0])
-		return 0;
-	v->path = args->conf->export.vhost_user;
-	snprintf(r.unix_path, sizeof(r.unix_path), "%s", v->path);
-	err = client_access_prepare(&v->clients, args, &r, why);
-	return err && err != -EINPROGRESS ? log_failed(err, "vhost-user socket", why) : err;
+	((struct vhost_front *)state)->args = args;
+	return 0;
 }
 
 static void log_problem(const char *text)
@@ -56,32 +43,17 @@ static int open_server(void *state)
 			   .ctx = x,
 			   .save_writer = save_writer,
 			   .writer_version = &x->vol.epochs_served},
-		.path = v->args->only_adopts ? NULL : v->path,
-		.access = &v->clients.socket,
 		.task = v->args->task,
 		.warn = log_problem,
 	};
-	char why[UNIX_WHY], uuid[XBD_UUID_TEXT];
-	int err;
+	char uuid[XBD_UUID_TEXT];
 
-	if (!v->path || v->server)
+	if (!*v->args->conf->export.vhost_user || v->server)
 		return 0;
 	xbd_uuid_text(&x->vol.cfg->uuid, uuid);
 	memcpy(cfg.export.serial, uuid, sizeof(cfg.export.serial));
-	err = vhost_server_open(&v->server, v->args->loop, &cfg, why);
-	return err ? frontend_listen_failed(v->args, err, "cannot listen for vhost-user clients",
-					    why)
-		   : 0;
-}
-
-/* NOLINTNEXTLINE(readability-non-const-parameter): as in struct frontend_ops */
-static void accept_clients(void *state, char *uri, size_t size)
-{
-	struct vhost_front *v = state;
-
-	v->accepts = v->server;
-	if (v->server)
-		vhost_server_accept(v->server);
+	v->server = vhost_server_open(v->args->loop, &cfg);
+	return v->server ? 0 : log_failed(-ENOMEM, "vhost-user", NULL);
 }
 
 static void run_server(void *state)
@@ -132,10 +104,7 @@ static void adopt_client(void *state, struct parcel *p, const json_t *entry,
 
 static void destroy_front(void *state)
 {
-	struct vhost_front *v = state;
-
-	vhost_server_close(v->server);
-	client_access_free(&v->clients);
+	vhost_server_close(((struct vhost_front *)state)->server);
 }
 
 static unsigned count_clients(const void *state)
@@ -156,10 +125,10 @@ static void add_status(void *state, json_t *reply)
 	struct vhost_front *v = state;
 	char address[CONF_PATH_MAX + 16], access[128];
 
-	if (!v->accepts)
+	if (!v->server || !export_of(v->args)->accepts)
 		return;
-	snprintf(address, sizeof(address), "vhost-user:%s", v->path);
-	client_access_unix_text(&v->clients, access, sizeof(access));
+	snprintf(address, sizeof(address), "vhost-user:%s", v->args->conf->export.vhost_user);
+	client_access_unix_text(&v->args->conf->export, access, sizeof(access));
 	json_array_append_new(json_object_get(reply, "listen"), json_string(address));
 	json_array_append_new(json_object_get(reply, "access"),
 			      json_pack("{s:s, s:s}", "address", address, "access", access));
@@ -171,7 +140,7 @@ static bool is_stalled(void *state)
 {
 	struct vhost_front *v = state;
 
-	return v->accepts && vhost_server_problem(v->server);
+	return v->server && vhost_server_problem(v->server);
 }
 
 static void add_stats(void *state, json_t *reply)
@@ -183,7 +152,6 @@ const struct frontend_ops vhost_frontend = {
 	.state_bytes = sizeof(struct vhost_front),
 	.create = create_front,
 	.listen = open_server,
-	.accept = accept_clients,
 	.run = run_server,
 	.has_work = has_work,
 	.drain = drain_server,

@@ -2,46 +2,22 @@
 /* The worker's process: its loop iteration, and its start and end. */
 #include <errno.h>
 #include <malloc.h>
-#include <stdio.h>
+#include <string.h>
 
 #include "base/guard.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
-#include "sys/io/service.h"
 
-#define READY_NS     (10 * NS_S) /* a volume that starts for longer must not fail the unit */
 #define PROBE_NS     (250 * NS_MS)
 #define BATCH_ROUNDS 4u
 #define MMAP_BYTES   (128 << 10)
 
-static void tell_service(struct loop_task *t)
-{
-	struct worker *w = container_of(t, struct worker, report);
-	uint64_t ready_at = w->daemon.start_ns + READY_NS;
-	unsigned n[WORKER_STATE_END] = {0};
-	char status[128];
-
-	if (!w->cfg.is_for_many || w->daemon.stopping)
-		return;
-	FOR_WORKER_VOLUMES (v, w)
-		n[worker_volume_state(v)]++;
-	snprintf(status, sizeof(status), "STATUS=volumes: %u, waiting: %u, failed: %u", w->nvolumes,
-		 n[WORKER_STARTING] + n[WORKER_WAITING], n[WORKER_FAILED]);
-	service_tell(status);
-	if (w->is_ready)
-		return;
-	w->is_ready = !n[WORKER_STARTING] || daemon_now(&w->daemon) >= ready_at;
-	if (w->is_ready)
-		service_tell("READY=1");
-	loop_task_wake_at(t, w->is_ready ? UINT64_MAX : ready_at);
-}
-
 /* Not a published one: revocations rely on the supervisor, which has stopped. */
 static bool may_serve_on(const struct worker_volume *v)
 {
-	return v->request.on_demand && !v->is_stopping && v->export &&
+	return worker_parks(v->worker) && !v->is_stopping && v->export &&
 	       export_has_connections(v->export) && !v->export->parking &&
 	       !v->demand.grants.clients;
 }
@@ -49,8 +25,7 @@ static bool may_serve_on(const struct worker_volume *v)
 static void stop_volumes(struct worker *w, bool spares)
 {
 	FOR_WORKER_VOLUMES (v, w)
-		if (v->phase != PHASE_FAILED && (!v->is_stopping || w->daemon.hurry) &&
-		    !(spares && may_serve_on(v)))
+		if ((!v->is_stopping || w->daemon.hurry) && !(spares && may_serve_on(v)))
 			worker_volume_stop(v);
 	w->stop_stage = spares ? w->stop_stage : STOP_AT_ONCE;
 }
@@ -64,8 +39,7 @@ static void pass_signal_on(struct worker *w)
 	w->stop_stage = STOP_PROBING;
 	w->probe_until_ns = daemon_now(&w->daemon) + PROBE_NS;
 	stop_volumes(w, GUARD(BLOCKED_PARKS_FIRST, !w->daemon.hurry));
-	if (w->demand.stopping)
-		w->demand.stopping(w->demand.ctx);
+	w->demand.stopping(w->demand.ctx);
 }
 
 static void end_probe(struct worker *w)
@@ -94,11 +68,6 @@ static void continue_stop(struct worker *w)
 		waits |= v->export && v->export->parking == PARKING_INSISTS;
 	}
 	stop_volumes(w, waits);
-}
-
-static bool lingers(const struct worker *w)
-{
-	return daemon_now(&w->daemon) < w->linger_until;
 }
 
 /* Messages of nodes and requests of clients wake their volumes. */
@@ -133,15 +102,10 @@ static int run_turn(struct daemon *d, bool may_sleep)
 
 	for (unsigned i = 0; !err && i < BATCH_ROUNDS && can_batch_grow(w); i++)
 		err = serve_events(w, false);
-	due_ns = min_u64(hub_flush(&w->hub), lingers(w) ? w->linger_until : UINT64_MAX);
+	due_ns = hub_flush(&w->hub);
 	daemon_wake_at(d,
 		       w->stop_stage == STOP_PROBING ? min_u64(due_ns, w->probe_until_ns) : due_ns);
 	return err;
-}
-
-static bool is_needed(const struct worker *w)
-{
-	return w->nactive || lingers(w) || (w->cfg.name && !w->daemon.stopping);
 }
 
 static void raise_limits(void)
@@ -167,7 +131,6 @@ int worker_new(struct worker **out, const struct worker_config *cfg)
 	struct worker *w = calloc(1, sizeof(*w));
 	int err;
 
-	XBD_ASSERT(cfg->is_for_many || !cfg->name);
 	*out = w;
 	if (!w)
 		return log_failed(-ENOMEM, "cannot start", NULL);
@@ -175,50 +138,51 @@ int worker_new(struct worker **out, const struct worker_config *cfg)
 	w->daemon.turn = run_turn;
 	list_init(&w->volumes);
 	loop_tasks_init(&w->tasks, &w->daemon.loop);
-	loop_task_init(&w->report, &w->tasks, tell_service);
 	hub_init(&w->hub, &w->daemon.loop, cfg->conf, cfg->is_for_many);
 	err = daemon_start(&w->daemon, cfg->conf->spin_us);
 	if (err || !cfg->is_for_many)
 		return err;
 	w->hub.log = log_for_hub;
 	raise_limits();
-	loop_task_wake(&w->report);
-	return worker_listen(w);
+	return 0;
+}
+
+struct worker_volume *worker_find(const struct worker *w, const char *name)
+{
+	FOR_WORKER_VOLUMES (v, w)
+		if (!strcmp(v->name, name))
+			return v;
+	return NULL;
+}
+
+int worker_check_name(const char *name, char why[WORKER_WHY_MAX])
+{
+	char volume[XBD_NAME_MAX + 1], snapshot[XBD_NAME_MAX + 1];
+	struct cluster cl = {0};
+	int err;
+
+	if (!strchr(name, '@'))
+		return text_name(name, "volume name", why, WORKER_WHY_MAX);
+	err = view_plan_parse(&cl, name, volume, snapshot);
+	return err < 0 ? text_why(why, WORKER_WHY_MAX, err, "%s", cl.why) : 0;
 }
 
 int worker_run(struct worker *w)
 {
 	int err = 0;
 
-	while (!err && is_needed(w))
+	while (!err && (w->nvolumes || !w->daemon.stopping))
 		err = run_turn(&w->daemon, true);
 	return err ? log_failed(err, "event loop", NULL) : w->result;
 }
 
 void worker_free(struct worker *w)
 {
-	if (!w || w->nactive) /* without their loop, volumes cannot close */
+	if (!w || w->nvolumes) /* without their loop, volumes cannot close */
 		return;
 	admin_close(w->admin);
-	LIST_FOR_EACH_SAFE (struct worker_volume, v, &w->volumes, link)
-		worker_volume_free(v);
 	hub_free(&w->hub);
 	daemon_free(&w->daemon);
 	export_wait_for_unmaps();
 	free(w);
-}
-
-int export_run(const struct export_args *args)
-{
-	const struct worker_request r = {.name = args->volume.volume};
-	struct worker *w;
-	int err;
-
-	log_open(LOG_EXPORT, r.name, args->quiet);
-	err = worker_new(&w, &(struct worker_config){.conf = args->volume.conf});
-	if (!err && !worker_volume_add(w, &r, args))
-		err = log_failed(-ENOMEM, r.name, NULL);
-	err = err ?: worker_run(w);
-	worker_free(w);
-	return err;
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Shared by the files of the worker. */
+/* Shared by the files of the worker, and with a supervisor on its loop. */
 #ifndef XBD_EXPORT_WORKER_PRIVATE_H
 #define XBD_EXPORT_WORKER_PRIVATE_H
 
+#include "base/guard.h"
 #include "control/query/waiting.h"
 #include "serve/export/demand.h"
 #include "serve/export/export.h"
@@ -14,12 +15,11 @@
 
 struct worker_volume;
 
-/* For on_demand.c; zero in other workers. */
+/* For on_demand.c. */
 struct worker_demand {
 	void *ctx;
 	void (*ended)(void *ctx, struct worker_volume *v, int err); /* it frees v->demand */
 	void (*stopping)(void *ctx);
-	bool (*is_status_ready)(void *ctx);
 };
 
 struct volume_demand {
@@ -52,18 +52,15 @@ struct worker {
 	char name[XBD_NAME_MAX + 1];
 	struct list volumes;
 	unsigned nvolumes;
-	unsigned nactive;  /* those that have not failed */
 	uint64_t retry_at; /* the latest that a waiting volume has been given */
 	struct admin *admin;
-	struct loop_task report; /* to the service manager */
-	bool is_ready, has_locked_memory;
-	bool is_exit_awaited;  /* by clients, which reconnect to the next process */
-	uint64_t linger_until; /* a command has yet to learn that a removal has failed */
+	bool has_locked_memory;
+	bool is_exit_awaited; /* by clients, which reconnect to the next process */
 	struct worker_demand demand;
 	int result;
 };
 
-enum worker_phase { PHASE_LOOKING_UP, PHASE_WAITING, PHASE_OPEN, PHASE_FAILED };
+enum worker_phase { PHASE_LOOKING_UP, PHASE_WAITING, PHASE_OPEN };
 
 struct worker_volume {
 	struct loop_task task;
@@ -71,60 +68,52 @@ struct worker_volume {
 	struct export *export; /* PHASE_OPEN */
 	struct worker *worker;
 	struct list_node link;
-	struct worker_request request;
+	struct pin pin; /* of a command's own worker; else zero, but for `takes_over` */
 	char label[XBD_NAME_MAX + 1]; /* its name in paths and in the log */
 	bool is_stopping;
-	bool is_removed;  /* ... by a command, which waits for the result */
-	bool is_optional; /* a failure is only for the command that has added it */
+	bool is_replaced; /* as in struct worker_state */
 	struct export_args args;
 	struct volume_demand demand;
 
-	struct volume *watcher; /* PHASE_WAITING; NULL = it waits for retry_at */
-	uint64_t retry_at;
+	uint64_t retry_at; /* PHASE_WAITING */
 	struct waiting waiting;
 	struct lock_holder *notice;
 	char why[CLUSTER_WHY_MAX];	   /* it waits, or has failed */
 	uint32_t notes[LOOK_UP_NOTES_MAX]; /* checksums of those in the log */
 
 	struct log_source log;
-	struct look_up *look_up; /* NULL: it has failed, or `args` come from export_run */
+	struct look_up *look_up;
 	char name[];
 };
 
 #define FOR_WORKER_VOLUMES(v, w) LIST_FOR_EACH (struct worker_volume, v, &(w)->volumes, link)
 
-/* What "xbd worker list" shows: X(name, word) */
-#define WORKER_STATES(X)                                                                           \
-	X(STARTING, "starting")                                                                    \
-	X(WAITING, "waiting")                                                                      \
-	X(STANDBY, "standby")                                                                      \
-	X(READY, "ready")                                                                          \
-	X(FENCED, "fenced")                                                                        \
-	X(STOPPING, "stopping")                                                                    \
-	X(FAILED, "failed")
-
-enum worker_state {
-#define X(name, word) WORKER_##name,
-	WORKER_STATES(X)
-#undef X
-		WORKER_STATE_END
-};
-
-/* worker_set.c */
+/* worker.c */
+/* Until it stops, and has no volume left. -ETIMEDOUT: one has left requests unfinished. */
+int worker_run(struct worker *w);
 struct worker_volume *worker_find(const struct worker *w, const char *name);
 
+/* A command's unit is restarted by SIGINT. After a stop, no other host should wait for it. */
+static inline bool worker_parks(const struct worker *w)
+{
+	return !w->cfg.pins ||
+	       (w->cfg.pins->may_park && !GUARD(STOP_PARKS_NOTHING, !w->daemon.is_interrupted));
+}
+
 /* worker_volume.c */
-/* `given` may be NULL. False = out of memory. */
-bool worker_volume_add(struct worker *w, const struct worker_request *r,
-		       const struct export_args *given);
+/* NULL = out of memory. */
+struct worker_volume *worker_volume_add(struct worker *w, const char *name, const struct pin *pin);
 void worker_volume_stop(struct worker_volume *v);
 /* Why it has no export yet, for status, other hosts and the log. */
 void worker_volume_report_wait(struct worker_volume *v, bool is_normal, const char *why);
-enum worker_state worker_volume_state(const struct worker_volume *v);
-/* Only one that has failed; the others free themselves. */
-void worker_volume_free(struct worker_volume *v);
 
-/* worker_admin.c. An error is logged. */
-int worker_listen(struct worker *w);
+/* worker_admin.c */
+/* Tells the command that has pinned it. */
+void worker_note_change(const struct worker_volume *v);
+
+static inline struct worker_volume *worker_volume_of(const struct export_args *args)
+{
+	return container_of((struct export_args *)args, struct worker_volume, args);
+}
 
 #endif

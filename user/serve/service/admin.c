@@ -17,13 +17,13 @@ static json_t *handle_status(void *ctx, const json_t *req)
 {
 	const struct service *s = ctx;
 	json_t *reply = admin_json_head(SERVICE_KIND, SERVICE_NAME,
-					(service_now(s) - s->daemon.start_ns) / NS_MS);
+					(service_now(s) - s->daemon->start_ns) / NS_MS);
 	json_t *open = json_array(), *yielded = json_array();
 	unsigned offered = 0;
 
 	FOR_OFFERS (o, s) {
-		offered += offer_listens(o);
-		if (o->is_listed && !offer_listens(o) && (o->foreign_ns || o->has_warned))
+		offered += o->listens;
+		if (o->is_listed && !o->listens && o->listen_at)
 			json_array_append_new(yielded, json_string(o->label));
 		if (offer_worker(o))
 			json_array_append_new(open, json_string(o->label));
@@ -52,7 +52,7 @@ static struct offer *find_volume(struct service *s, const json_t *req, bool *is_
 		     s->offered_ms > parcel_number(req, "since_ms"));
 	if (!json_is_true(json_object_get(s->offered, name)) && !*is_final)
 		catalog_wake(s->catalog);
-	return o && offer_listens(o) ? o : NULL;
+	return o && o->listens ? o : NULL;
 }
 
 static json_t *handle_find(void *ctx, const json_t *req)
@@ -73,7 +73,7 @@ static json_t *handle_open(void *ctx, const json_t *req)
 	if (!o && !is_final)
 		return admin_later;
 	o = o ? offer_get(ctx, get_text(req, "volume")) : NULL;
-	if (o && !offer_listens(o) && !offer_is_in_use(o) && offer_is_foreign(o))
+	if (o && !o->listens && !offer_is_in_use(o) && offer_is_foreign(o))
 		o = NULL;
 	if (o && *o->sole_user && parcel_flag(req, "is_for_client"))
 		return json_pack("{s:o, s:i}", "refusal",
@@ -86,6 +86,24 @@ static json_t *handle_open(void *ctx, const json_t *req)
 		offer_request_opening(o,
 				      (struct cargo){.takes_over = parcel_flag(req, "takes_over")});
 	return json_pack("{s:b}", "offered", o != NULL);
+}
+
+/* With another file of settings, or after a refusal, the command runs a service of its own. */
+static json_t *handle_pin(void *ctx, const json_t *req)
+{
+	struct service *s = ctx;
+	bool is_final;
+	struct offer *o = find_volume(s, req, &is_final);
+
+	if (strcmp(get_text(req, "config"), s->conf.etcd.source))
+		return json_object();
+	if (!o && !is_final)
+		return admin_later;
+	if (!o || parcel_number(o->refusal, "ms") > parcel_number(req, "first_ms"))
+		return json_object();
+	if (offer_worker(o) || strcmp(get_text(req, "pin"), SERVICE_PIN_NONE))
+		offer_request_opening(o, (struct cargo){.pin = get_text(req, "pin")});
+	return json_pack("{s:b, s:i}", "pinned", true, "worker", (int)o->assignment.worker);
 }
 
 static uint64_t stayed_ms(const struct offer *o)
@@ -131,8 +149,13 @@ static json_t *handle_close(void *ctx, const json_t *req)
 }
 
 static const struct admin_handler handlers[] = {
-	{"status", handle_status}, {"find", handle_find},   {"open", handle_open},
-	{"close", handle_close},   {"yield", handle_yield}, {NULL, NULL},
+	{"status", handle_status},
+	{"find", handle_find},
+	{"open", handle_open},
+	{"close", handle_close},
+	{"yield", handle_yield},
+	{"pin", handle_pin},
+	{NULL, NULL},
 };
 
 int service_open_admin(struct service *s)
@@ -143,7 +166,7 @@ int service_open_admin(struct service *s)
 
 	if (!err) {
 		do
-			err = admin_open(&s->admin, &s->daemon.loop, path, handlers, s, why,
+			err = admin_open(&s->admin, &s->daemon->loop, path, handlers, s, why,
 					 sizeof(why));
 		while (patience(err, &tries));
 	}

@@ -29,7 +29,7 @@ int mailbox_open(struct service *s)
 		s->has_store = !service_store_fd(store_names[0], s->mailbox[0]) &&
 			       !service_store_fd(store_names[1], s->mailbox[1]);
 	if (!err)
-		s->mailbox_poll = loop_request_poll(&s->daemon.loop, s->mailbox[0],
+		s->mailbox_poll = loop_request_poll(&s->daemon->loop, s->mailbox[0],
 						    POLLHUP | POLLERR, wake_service, s);
 	return s->mailbox_poll ? 0 : log_failed(err ?: -ENOMEM, "cannot start", NULL);
 }

@@ -4,5 +4,6 @@ service_policy = declare_dependency(dependencies: base,
 service_visit_sources = files('publications.c', 'visit.c')
 service = declare_dependency(dependencies: [export, service_policy],
     link_with: static_library('xbd_service', 'catalog.c', 'catalog_clients.c', 'offers.c', 'workers.c', 'reception.c',
-        service_visit_sources, 'grants.c', 'visitors.c', 'portal.c', 'sockets.c', 'mailbox.c', 'admin.c', 'service.c',
+        service_visit_sources, 'grants.c', 'visitors.c', 'portal.c', 'sockets.c', 'mailbox.c', 'admin.c', 'own_pin.c', 'own.c',
+        'service.c',
         dependencies: [export, service_policy]))

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/json_items.h"
@@ -45,7 +44,7 @@ struct offer *offer_get(struct service *s, const char *name)
 
 void offer_free(struct offer *o)
 {
-	XBD_ASSERT(!offer_is_in_use(o) && !offer_listens(o));
+	XBD_ASSERT(!offer_is_in_use(o) && !o->listens && !o->pin);
 	waiting_report(&o->waiting, false, NULL);
 	json_decref(o->lost);
 	json_decref(o->refusal);
@@ -107,7 +106,7 @@ void offer_mark_open(const struct offer *o, bool is_open)
 	char path[PATH_MAX];
 	int fd;
 
-	if (strchr(o->name, '@'))
+	if (strchr(o->name, '@') || o->service->own)
 		return;
 	name_mark(o, path);
 	if (!is_open)
@@ -133,7 +132,7 @@ void offer_handle(struct offer *o, struct assignment_event event)
 	}
 	if (effects.mark)
 		offer_mark_open(o, effects.mark == MARK_SET);
-	if (effects.reopen && !o->service->daemon.stopping)
+	if (effects.reopen && !o->service->daemon->stopping)
 		offer_request_opening(
 			o, (struct cargo){.recovers = effects.reopen == REOPEN_TO_RECOVER});
 }
@@ -152,32 +151,11 @@ static bool name_control_socket(const struct offer *o, bool is_owner, char path[
 			   is_owner ? "export" : "standby", o->label);
 }
 
-/* It starts at boot, runs, or waits for its restart. */
-static bool has_unit(const struct offer *o)
-{
-	static const char *const templates[] = {"export", "standby"};
-	static const char *const prefixes[] = {"/etc/systemd/system/multi-user.target.wants/",
-					       "/run/systemd/units/invocation:"};
-	char path[PATH_MAX];
-	struct stat st;
-
-	for (size_t i = 0; i < sizeof(templates) / sizeof(*templates); i++)
-		for (size_t k = 0; k < sizeof(prefixes) / sizeof(*prefixes); k++) {
-			snprintf(path, sizeof(path), "%sxbd-%s@%s.service", prefixes[k],
-				 templates[i], o->name);
-			if (!lstat(path, &st))
-				return true;
-		}
-	return false;
-}
-
 bool offer_is_foreign(struct offer *o)
 {
 	uint64_t now = service_now(o->service);
 	char path[ADMIN_PATH_MAX];
 
-	if (!strcmp(o->service->conf.run_dir, DAEMONS_RUN_DIR) && has_unit(o))
-		return true;
 	for (unsigned is_owner = 0; is_owner < 2; is_owner++) {
 		if (!name_control_socket(o, is_owner, path) || access(path, F_OK))
 			continue;

@@ -99,7 +99,7 @@ static void close_socket(struct service *s, struct portal_socket *k)
 {
 	if (!k->poll)
 		return;
-	loop_request_close(&s->daemon.loop, k->poll);
+	loop_request_close(&s->daemon->loop, k->poll);
 	close(k->fd);
 	*k = (struct portal_socket){0};
 }
@@ -148,7 +148,7 @@ static void open_socket(struct service *s, enum portal_port port, const char *ad
 		return;
 	}
 	*k = (struct portal_socket){.portal = p, .fd = fd};
-	k->poll = loop_request_poll(&s->daemon.loop, fd, POLLHUP | POLLERR, note_readable, k);
+	k->poll = loop_request_poll(&s->daemon->loop, fd, POLLHUP | POLLERR, note_readable, k);
 	if (!k->poll)
 		close(fd);
 }
@@ -204,7 +204,7 @@ static void run_portal(struct loop_task *t)
 	struct service *s = container_of(t, struct service, portal.task);
 	struct portal *p = &s->portal;
 
-	if (s->daemon.stopping)
+	if (s->daemon->stopping)
 		return;
 	p->opens_at = p->opens_at ?: service_now(s) + CACHE_NS;
 	/* A client may have been revoked or replaced while this host was down. */
@@ -238,7 +238,7 @@ void portal_init(struct service *s)
 {
 	struct portal *p = &s->portal;
 
-	loop_task_init(&p->task, &s->tasks, run_portal);
+	loop_task_init(&p->task, s->tasks, run_portal);
 	list_init(&p->visitors);
 	p->refusals = json_object();
 	p->machines = json_object();

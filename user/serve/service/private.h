@@ -12,6 +12,7 @@
 #include "serve/service/assignment.h"
 #include "serve/service/catalog.h"
 #include "serve/service/policy.h"
+#include "serve/service/service.h"
 #include "sys/io/cpu.h"
 #include "sys/io/daemon.h"
 #include "sys/io/log.h"
@@ -31,13 +32,24 @@ struct offer_socket {
 	bool is_readable;
 };
 
-/* A volume or a snapshot. Only volumes have sockets. */
+/* Its offer is listed until it is removed, or has failed. */
+struct offer_pin {
+	struct pin terms;
+	bool is_ready, has_failed;
+	bool is_optional;	   /* a failure to open is only for the command that has added it */
+	bool is_replaced;	   /* as in struct worker_state */
+	char why[CLUSTER_WHY_MAX]; /* it waits, or has failed */
+};
+
+/* A volume or a snapshot. In the host's service, only volumes have sockets. */
 struct offer {
 	struct list_node link;
 	struct service *service;
-	bool is_listed; /* the metadata says that this host offers it */
+	bool is_listed; /* the metadata says that this host offers it, or its pin is in force */
+	struct offer_pin *pin; /* only in a command's own service */
 
 	struct offer_socket socket[SOCKET_KINDS];
+	bool listens;	     /* on all that the settings name */
 	uint64_t listen_at;  /* until then it leaves the sockets to another export */
 	uint64_t probe_at;   /* when that export's control socket is tried again */
 	uint64_t foreign_ns; /* when that export was last seen */
@@ -108,12 +120,13 @@ struct portal {
 };
 
 struct service {
-	struct daemon daemon;
-	struct loop_tasks tasks;
-	struct loop_task task; /* does all the work */
+	struct daemon *daemon;
+	struct loop_tasks *tasks;
+	struct own_service *own; /* NULL = it is the host's */
+	struct loop_task task;	 /* does all the work */
 	struct loop_calls calls;
 	struct xbd_conf conf;
-	struct client_access access;
+	struct unix_access access;
 	struct admin *admin;
 
 	struct catalog *catalog;
@@ -140,6 +153,16 @@ struct service {
 	uint64_t cpus_ns;
 };
 
+/* The service that a command runs for its pins. Its one worker is on the same loop. */
+struct own_service {
+	struct service service;
+	const struct service_own_config *cfg;
+	struct worker *worker;
+	struct worker_pins pins;
+	uint64_t linger_until; /* a command has yet to learn that a removal has failed */
+	int result;
+};
+
 #define FOR_OFFERS(o, s) LIST_FOR_EACH (struct offer, o, &(s)->offers, link)
 #define FOR_SERVICE_WORKERS(w, s)                                                                  \
 	for (struct service_worker *w = (s)->worker; w < (s)->worker + SERVICE_WORKERS_MAX; w++)   \
@@ -147,7 +170,7 @@ struct service {
 
 static inline uint64_t service_now(const struct service *s)
 {
-	return daemon_now(&s->daemon);
+	return daemon_now(s->daemon);
 }
 
 static inline unsigned worker_number(const struct service *s, const struct service_worker *w)
@@ -159,11 +182,6 @@ static inline unsigned worker_number(const struct service *s, const struct servi
 static inline struct service_worker *offer_worker(const struct offer *o)
 {
 	return o->assignment.worker ? &o->service->worker[o->assignment.worker - 1] : NULL;
-}
-
-static inline bool offer_listens(const struct offer *o)
-{
-	return o->socket[SOCKET_NBD].poll;
 }
 
 static inline bool offer_is_in_use(const struct offer *o)
@@ -187,7 +205,7 @@ void offer_handle(struct offer *o, struct assignment_event event);
 /* A file that outlasts a crash of the host says that the volume is open. */
 void offer_mark_open(const struct offer *o, bool is_open);
 bool offer_is_marked_open(const struct offer *o);
-/* While it has no worker: does another export of this host have it, or is one about to? */
+/* While it has no worker: does another export of this host have it? */
 bool offer_is_foreign(struct offer *o);
 /* After a crash of its export. */
 void offer_remove_dead_sockets(const struct offer *o);
@@ -245,8 +263,11 @@ bool portal_serves(const struct service *s, const struct offer *o);
 /* Takes over those that the service manager has kept. */
 void sockets_restore(struct service *s);
 void sockets_store(struct service *s);
-/* Listens or stops listening, as the offer's state requires, and accepts. */
-void sockets_run(struct offer *o);
+/* 0, or an error as from unix_try_listen(). */
+int sockets_listen(struct offer *o, char why[UNIX_WHY]);
+/* Listens or stops listening, as the offer's state requires. */
+void sockets_follow(struct offer *o);
+void sockets_accept(struct offer *o);
 /* keeps_files: the service manager has the sockets. */
 void sockets_close(struct offer *o, bool keeps_files);
 void sockets_yield(struct offer *o);
@@ -259,5 +280,27 @@ void mailbox_post_parcels(struct service *s);
 
 /* admin.c. An error is logged. */
 int service_open_admin(struct service *s);
+
+/* own_pin.c */
+/* The volume opens later. An error leaves one line in `why`. */
+int own_pin_add(struct service *s, const char *name, const struct pin *pin,
+		char why[WORKER_WHY_MAX]);
+/* The volume stops as if by a signal. One that has failed is forgotten. */
+int own_pin_remove(struct service *s, const char *name, char why[WORKER_WHY_MAX]);
+void own_pin_free(struct offer *o);
+/* See struct worker_pins. */
+const struct pin *own_pin_find(void *service, const char *name);
+int own_pin_listen(void *service, const char *name, char why[UNIX_WHY]);
+void own_pin_note_state(void *service, const char *name, const struct worker_state *state);
+void own_pin_note_end(void *service, const char *name, int err, const char *why);
+
+/* service.c, for own.c */
+/* `daemon`, `tasks` and `own` are set. */
+void service_init(struct service *s, const struct xbd_conf *conf, void (*run)(struct loop_task *t));
+/* An error is logged; service_leave follows it, too. */
+int service_start(struct service *s);
+/* Leaves its connections and sockets to the next supervisor, if there is a descriptor store. */
+void service_leave(struct service *s);
+void service_free(struct service *s);
 
 #endif

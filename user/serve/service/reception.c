@@ -43,7 +43,7 @@ static void add_greeter(struct offer *o, const struct nbd_greeter *nbd, const ch
 
 	if (g) {
 		*g = (struct greeter){.offer = o, .nbd = *nbd};
-		g->poll = loop_request_poll(&s->daemon.loop, nbd->fd, POLLHUP | POLLERR,
+		g->poll = loop_request_poll(&s->daemon->loop, nbd->fd, POLLHUP | POLLERR,
 					    note_readable, g);
 	}
 	if (!g || !g->poll) {
@@ -59,7 +59,7 @@ static void add_greeter(struct offer *o, const struct nbd_greeter *nbd, const ch
 
 static void free_greeter(struct greeter *g)
 {
-	loop_request_close(&g->offer->service->daemon.loop, g->poll);
+	loop_request_close(&g->offer->service->daemon->loop, g->poll);
 	close(g->nbd.fd);
 	g->offer->greeters--;
 	json_decref(g->refusal);
@@ -111,15 +111,17 @@ static void report_refusal(struct offer *o, const char *text)
 
 void reception_accept(struct offer *o, enum socket_kind kind, int fd)
 {
+	/* A command's socket has one export, whose name and TLS only its worker knows. */
+	bool greets = kind == SOCKET_NBD && !o->service->own;
 	char why[CLUSTER_WHY_MAX];
 	struct nbd_greeter nbd;
 	struct parcel *p;
 
-	if (!has_room(o) || (kind == SOCKET_NBD && !nbd_greeter_start(&nbd, fd))) {
+	if (!has_room(o) || (greets && !nbd_greeter_start(&nbd, fd))) {
 		close(fd);
 		return;
 	}
-	if (kind == SOCKET_NBD) {
+	if (greets) {
 		add_greeter(o, &nbd, "");
 		return;
 	}
@@ -127,7 +129,8 @@ void reception_accept(struct offer *o, enum socket_kind kind, int fd)
 		report_refusal(o, why);
 	else if ((p = parcel_new(json_object())))
 		enqueue_connection(o, p,
-				   json_pack("{s:s, s:o}", "protocol", "vhost-user", "socket",
+				   json_pack("{s:s, s:o}", "protocol",
+					     kind == SOCKET_NBD ? "nbd" : "vhost-user", "socket",
 					     parcel_add_fd(p, fd)));
 	close(fd);
 }
@@ -144,17 +147,18 @@ static struct offer *get_volume(struct offer *o)
 void reception_take_back(struct offer *o, struct parcel *p, const char *refusal)
 {
 	const json_t *entry = json_array_get(cargo_of(p).connections, 0);
-	struct offer *volume = get_volume(o);
 	struct nbd_greeter nbd;
 
 	if (cargo_of(p).is_greeted) {
+		struct offer *volume = get_volume(o);
+
 		if (volume && nbd_greeter_restore(&nbd, p, entry))
 			add_greeter(volume, &nbd, refusal);
-	} else if (*refusal) {
-		report_refusal(o, refusal);
-	} else {
+	} else if (!*refusal) {
 		offer_enqueue(o, p);
 		return;
+	} else if (!o->service->own) { /* its pin has failed */
+		report_refusal(o, refusal);
 	}
 	parcel_free(p);
 }

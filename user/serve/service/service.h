@@ -17,14 +17,34 @@
  *   sockets     listens, unless another export has the volume
  *   mailbox     the news of workers, also of those before a restart
  *   admin       the control socket
- *   service     the process
+ *   own_pin     the volumes of a command that runs a service of its own
+ *   service     the process; own: such a command's
  */
 #ifndef XBD_SERVICE_H
 #define XBD_SERVICE_H
 
-#include "sys/config/config.h"
+#include "serve/export/worker.h"
 
 /* Until SIGTERM or SIGINT. An error is logged. */
 int service_run(const struct xbd_conf *conf);
+
+struct service_own_config {
+	const struct xbd_conf *conf;
+	const char *const *volumes;
+	unsigned nvolumes;
+	struct pin pin;	  /* of each */
+	bool is_for_many; /* it has a control socket, and a volume that fails ends alone */
+	/* Of that socket. It then runs without volumes, too. NULL = the first free number. */
+	const char *name;
+	bool quiet;
+};
+
+/*
+ * A service in this process, for these volumes only, until a signal or the end of the last one.
+ * With one volume it returns as `ended` of struct worker_pins; with many, 0 unless one has failed.
+ */
+int service_run_own(const struct service_own_config *cfg);
+/* Options that exclude each other: an error, with one line in `why`. */
+int service_check_pin(const char *name, const struct pin *pin, char why[WORKER_WHY_MAX]);
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "control/admin/line.h"
 #include "serve/device/device.h"
+#include "serve/export/look_up.h"
 #include "serve/service/private.h"
 #include "sys/io/foreign.h"
 #include "sys/io/service.h"
@@ -20,16 +21,17 @@
 #define YIELD_NS	(3 * NS_S) /* until the export that has asked has its sockets */
 #define LOOK_NS		(3 * NS_S) /* for files that somebody has removed */
 #define FAILED_NS	(2 * NS_S)
-#define PATH_BYTES	(CONF_PATH_MAX + XBD_NAME_MAX + 8)
 
 static const char *const suffixes[SOCKET_KINDS] = {"nbd", "vhost"};
 
-static void name_socket(const struct offer *o, enum socket_kind kind, char path[PATH_BYTES])
+/* False: the settings of a command name no socket of this kind. */
+static bool name_socket(const struct offer *o, enum socket_kind kind, char path[CONF_PATH_MAX])
 {
 	const struct conf_export *c = &o->service->conf.export;
 
-	snprintf(path, PATH_BYTES, "%s%s.%s", kind == SOCKET_NBD ? c->unix_socket : c->vhost_user,
-		 o->label, suffixes[kind]);
+	memcpy(path, kind == SOCKET_NBD ? c->unix_socket : c->vhost_user, CONF_PATH_MAX);
+	look_up_name_socket(path, o->label, suffixes[kind]);
+	return *path;
 }
 
 static void note_readable(void *socket)
@@ -46,7 +48,7 @@ static int watch_socket(struct offer *o, struct offer_socket *k, int fd)
 	k->offer = o;
 	k->fd = fd;
 	(void)fcntl(fd, F_SETFL, O_NONBLOCK);
-	k->poll = loop_request_poll(&o->service->daemon.loop, fd, POLLHUP | POLLERR, note_readable,
+	k->poll = loop_request_poll(&o->service->daemon->loop, fd, POLLHUP | POLLERR, note_readable,
 				    k);
 	if (k->poll)
 		return 0;
@@ -56,10 +58,11 @@ static int watch_socket(struct offer *o, struct offer_socket *k, int fd)
 
 void sockets_close(struct offer *o, bool keeps_files)
 {
+	o->listens = false;
 	for (struct offer_socket *k = o->socket; k < o->socket + SOCKET_KINDS; k++) {
 		if (!k->poll)
 			continue;
-		loop_request_close(&o->service->daemon.loop, k->poll);
+		loop_request_close(&o->service->daemon->loop, k->poll);
 		if (!keeps_files)
 			unix_remove_file(&k->file);
 		close(k->fd);
@@ -70,7 +73,7 @@ void sockets_close(struct offer *o, bool keeps_files)
 
 void sockets_yield(struct offer *o)
 {
-	if (offer_listens(o))
+	if (o->listens)
 		log_info("%s: leaving its sockets to another process", o->name);
 	sockets_close(o, false);
 	offer_mark_open(o, false);
@@ -98,19 +101,25 @@ static void begin_offering(struct offer *o)
 		offer_request_opening(o, (struct cargo){.recovers = true});
 }
 
-static int open_sockets(struct offer *o, char why[UNIX_WHY])
+int sockets_listen(struct offer *o, char why[UNIX_WHY])
 {
-	char path[PATH_BYTES];
+	char path[CONF_PATH_MAX];
 	int err = 0;
 
 	for (unsigned kind = 0; !err && kind < SOCKET_KINDS; kind++) {
 		struct offer_socket *k = &o->socket[kind];
 		int fd;
 
-		name_socket(o, kind, path);
-		fd = unix_try_listen(path, &o->service->access.socket, &k->file, why);
+		if (!name_socket(o, kind, path))
+			continue;
+		fd = unix_try_listen(path, &o->service->access, &k->file, why);
 		err = fd < 0 ? fd : watch_socket(o, k, fd);
 	}
+	o->listens = true;
+	if (err)
+		sockets_close(o, false);
+	else
+		o->service->are_sockets_stored = false;
 	return err;
 }
 
@@ -125,15 +134,13 @@ static void try_to_listen(struct offer *o)
 		o->foreign_ns = now;
 	if (o->foreign_ns && now - o->foreign_ns < ABSENT_NS)
 		return;
-	err = open_sockets(o, why);
+	err = sockets_listen(o, why);
 	if (!err) {
-		o->service->are_sockets_stored = false;
 		o->has_warned = false;
 		o->foreign_ns = 0;
 		begin_offering(o);
 		return;
 	}
-	sockets_close(o, false);
 	if (err != -EADDRINUSE) { /* as while another process has locked the directory */
 		o->listen_at = now + FAILED_NS;
 		if (!o->has_warned)
@@ -170,14 +177,18 @@ static void check_files(struct offer *o)
 }
 
 /* Clients of an open volume can reconnect, whatever the metadata says by now. */
-void sockets_run(struct offer *o)
+void sockets_follow(struct offer *o)
 {
-	if (offer_listens(o) && o->is_listed && service_now(o->service) >= o->listen_at)
+	if (o->listens && o->is_listed && service_now(o->service) >= o->listen_at)
 		check_files(o);
-	if (!offer_listens(o) && o->is_listed && service_now(o->service) >= o->listen_at)
+	if (!o->listens && o->is_listed && service_now(o->service) >= o->listen_at)
 		try_to_listen(o);
 	else if (!o->is_listed && !offer_is_in_use(o))
 		sockets_close(o, false);
+}
+
+void sockets_accept(struct offer *o)
+{
 	for (unsigned kind = 0; kind < SOCKET_KINDS; kind++)
 		if (o->socket[kind].is_readable)
 			accept_clients(o, kind);
@@ -185,6 +196,8 @@ void sockets_run(struct offer *o)
 
 static json_t *describe_socket(const struct offer_socket *k, struct parcel *p)
 {
+	if (!k->poll)
+		return json_null();
 	return json_pack("{s:o, s:s, s:I, s:I}", "socket", parcel_add_fd(p, k->fd), "path",
 			 k->file.path, "device", (json_int_t)k->file.dev, "inode",
 			 (json_int_t)k->file.ino);
@@ -199,7 +212,7 @@ void sockets_store(struct service *s)
 	if (!p)
 		return;
 	FOR_OFFERS (o, s)
-		if (offer_listens(o))
+		if (o->listens)
 			json_object_set_new(
 				p->state, o->name,
 				json_pack("{s:o, s:o}", suffixes[SOCKET_NBD],
@@ -228,15 +241,16 @@ static int set_access(const char *path, const struct stat *st, const struct unix
 static bool restore_socket(struct offer *o, enum socket_kind kind, struct parcel *p,
 			   const json_t *entry)
 {
-	const struct unix_access *access = &o->service->access.socket;
+	const struct unix_access *access = &o->service->access;
 	struct offer_socket *k = &o->socket[kind];
-	char path[PATH_BYTES];
+	char path[CONF_PATH_MAX];
 	struct stat st;
 
 	k->file = (struct unix_file){.dev = parcel_number(entry, "device"),
 				     .ino = parcel_number(entry, "inode")};
 	snprintf(k->file.path, sizeof(k->file.path), "%s", get_text(entry, "path"));
-	name_socket(o, kind, path);
+	if (!name_socket(o, kind, path) && !*k->file.path)
+		return true;
 	if (parcel_get_fd(p, entry, "socket") >= 0 && !strcmp(path, k->file.path) &&
 	    !lstat(path, &st) && st.st_dev == k->file.dev && st.st_ino == k->file.ino &&
 	    !set_access(path, &st, access))
@@ -261,10 +275,13 @@ void sockets_restore(struct service *s)
 			is_whole &= restore_socket(o, kind, p,
 						   json_object_get(entries, suffixes[kind]));
 		if (is_whole) {
-			o->is_listed = true;
-			begin_offering(o);
+			o->listens = true;
 		} else if (o) {
 			sockets_close(o, false);
+		}
+		if (is_whole && !s->own) {
+			o->is_listed = true;
+			begin_offering(o);
 		}
 	}
 	parcel_free(p);

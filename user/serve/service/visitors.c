@@ -37,7 +37,7 @@ struct visitor {
 static void free_visitor(struct service *s, struct visitor *v)
 {
 	if (v->poll)
-		loop_request_close(&s->daemon.loop, v->poll);
+		loop_request_close(&s->daemon->loop, v->poll);
 	close(v->fd);
 	visit_free(&v->visit);
 	list_remove(&v->link);
@@ -99,7 +99,7 @@ static void pass_on(struct service *s, struct visitor *v)
 	struct offer *o = offer_find(s, v->visit.volume);
 	json_t *entry;
 
-	if (!o || !offer_listens(o)) {
+	if (!o || !o->listens) {
 		v->visit.refusal = "another export of this host has the volume";
 		v->visit.is_mistake = true;
 		note_refusal(s, v);
@@ -279,8 +279,8 @@ static struct visitor *add_visitor(struct service *s, bool is_nbd, int fd)
 	v->until_ns = service_now(s) + s->conf.export.handshake_ms * NS_MS;
 	if (start_visit(&v->visit, fd, p->visits++) &&
 	    (!v->is_nbd || nbd_greeter_start(&v->nbd, fd)))
-		v->poll =
-			loop_request_poll(&s->daemon.loop, fd, POLLHUP | POLLERR, note_readable, v);
+		v->poll = loop_request_poll(&s->daemon->loop, fd, POLLHUP | POLLERR, note_readable,
+					    v);
 	if (v->poll)
 		return v;
 	free_visitor(s, v);

@@ -77,7 +77,7 @@ static struct service_worker *start_worker(struct service *s, unsigned group)
 		return NULL;
 	}
 	w->poll =
-		loop_request_poll(&s->daemon.loop, w->channel, POLLHUP | POLLERR, wake_service, s);
+		loop_request_poll(&s->daemon->loop, w->channel, POLLHUP | POLLERR, wake_service, s);
 	return w;
 }
 
@@ -324,12 +324,12 @@ static void log_crash(const struct service *s, const struct service_worker *w)
 
 void workers_bury(struct service *s, struct service_worker *w)
 {
-	bool has_failed = w->program.status != 0, is_stopping = s->daemon.stopping;
+	bool has_failed = w->program.status != 0, is_stopping = s->daemon->stopping;
 	char path[ADMIN_PATH_MAX];
 
 	XBD_ASSERT(!w->program.pid);
 	if (w->poll)
-		loop_request_close(&s->daemon.loop, w->poll);
+		loop_request_close(&s->daemon->loop, w->poll);
 	close(w->channel);
 	if (!admin_path(path, sizeof(path), s->conf.run_dir, "worker", WORKER_NAME(s, w)))
 		(void)unlink(path);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <linux/capability.h>
+#include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -23,6 +24,7 @@ static void handle_signal(struct loop_signals *s, int signo)
 {
 	struct daemon *d = container_of(s, struct daemon, signals);
 
+	d->is_interrupted |= !d->signalled && signo == SIGINT;
 	d->hurry |= d->signalled;
 	d->signalled = true;
 	d->stopping = true;

@@ -16,8 +16,9 @@ struct daemon {
 	 * loop cannot be used any more. */
 	int (*turn)(struct daemon *d, bool may_sleep);
 	uint64_t start_ns;
-	bool stopping; /* SIGTERM or SIGINT came, or daemon_stop was called */
-	bool hurry;    /* time is up, or a second signal came: end now */
+	bool stopping;	     /* SIGTERM or SIGINT came, or daemon_stop was called */
+	bool is_interrupted; /* the first signal was SIGINT */
+	bool hurry;	     /* time is up, or a second signal came: end now */
 
 	/* private */
 	struct loop_signals signals;

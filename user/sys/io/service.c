@@ -80,6 +80,24 @@ int service_take_fd(const char *name)
 	return -1;
 }
 
+void service_drop_fds(void)
+{
+	char name[64], removal[128];
+
+	for (const char *names = getenv("LISTEN_FDNAMES") ?: ""; *names;) {
+		size_t len = strcspn(names, ":");
+		int fd;
+
+		snprintf(name, sizeof(name), "%.*s", (int)len, names);
+		snprintf(removal, sizeof(removal), "FDSTOREREMOVE=1\nFDNAME=%s", name);
+		service_tell(removal);
+		if ((fd = service_take_fd(name)) >= 0)
+			close(fd);
+		names += len + (names[len] == ':');
+	}
+	unsetenv("LISTEN_FDNAMES");
+}
+
 uint64_t service_watchdog_ns(void)
 {
 	const char *us = getenv("WATCHDOG_USEC"), *pid = getenv("WATCHDOG_PID");

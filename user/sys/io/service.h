@@ -21,6 +21,8 @@ uint64_t service_watchdog_ns(void);
 int service_store_fd(const char *name, int fd);
 /* What it has kept, or -1. Once for each name. */
 int service_take_fd(const char *name);
+/* Closes all of them, here and in the service manager. */
+void service_drop_fds(void);
 
 /* Is standard error connected to the journal? Else log lines go to standard error itself. */
 bool journal_has_stderr(void);

@@ -35,13 +35,6 @@ static sigset_t make_set(void)
 	return set;
 }
 
-void loop_signals_block(bool blocks)
-{
-	sigset_t set = make_set();
-
-	(void)sigprocmask(blocks ? SIG_BLOCK : SIG_UNBLOCK, &set, NULL);
-}
-
 int loop_signals_start(struct loop_signals *s, struct loop *l)
 {
 	sigset_t set = make_set();

@@ -21,8 +21,6 @@ struct loop_signals {
  * threads start, as early as possible. 0 or negative errno. s lives as long as the loop.
  */
 int loop_signals_start(struct loop_signals *s, struct loop *l);
-/* While they are not blocked, they end the process at once. */
-void loop_signals_block(bool blocks);
 /* After the loop's last turn. */
 void loop_signals_stop(struct loop_signals *s);
 

@@ -258,6 +258,11 @@ static void only_mapped_devices_are_known_to_reconnect(void **state)
 	assert_false(is_spared("{'clients':1, 'ublk':'attached'}", false));
 	assert_true(is_spared("{'clients':1, 'ublk':'detached'}", false));
 	assert_true(is_spared("{'clients':0, 'worker':'1'}", false));
+	assert_false(is_spared("{'clients':2, 'worker':'service-1'}", false));
+	assert_false(is_spared("{'clients':2, 'unparkable':0}", false));
+	assert_true(is_spared("{'clients':1, 'unparkable':1}", true));
+	assert_true(is_spared("{'clients':1, 'unparkable':0, 'oldest_request':{'age_ms':60000}}",
+			      false));
 	assert_non_null(upgrade_judge_clients(NULL, false));
 }
 

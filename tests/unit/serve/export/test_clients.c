@@ -18,6 +18,7 @@
 
 static struct xbd_conf conf;
 static struct client_access clients;
+static struct unix_access unix_access;
 static char dir[] = "/tmp/xbd-clients-XXXXXX", path[64], why[CONF_WHY_MAX];
 
 static int setup(void **state)
@@ -67,8 +68,10 @@ static int plan_clients(const char *tcp)
 		set_option("export.tcp", tcp);
 		assert_int_equal(text_addr(tcp, 10809, &addr, NULL, why, sizeof(why)), 0);
 	}
-	return client_access_plan(&clients, &conf.export, tcp ? &addr : NULL, tcp ? NULL : socket,
-				  why, sizeof(why));
+	return client_access_plan_unix(&unix_access, &conf.export, tcp ? NULL : socket, why,
+				       sizeof(why))
+		       ?: client_access_plan(&clients, &conf.export, tcp ? &addr : NULL, why,
+					     sizeof(why));
 }
 
 static void expect_refusal(const char *tcp, const char *what)
@@ -127,7 +130,7 @@ static void a_group_that_cannot_connect_is_refused(void **state)
 	expect_refusal(NULL, "is not accessible to them: chmod o+x /tmp/xbd-clients-");
 	assert_int_equal(chmod(dir, 0710), 0);
 	assert_int_equal(plan_clients(NULL), 0);
-	assert_int_equal(clients.socket.group, getegid());
+	assert_int_equal(unix_access.group, getegid());
 	set_option("export.unix_mode", "0600");
 	expect_refusal(NULL, "denies access to the members of unix_group");
 	expect_refusal("127.0.0.1", "there is no Unix socket");
@@ -157,20 +160,19 @@ static void an_edited_psk_file_has_the_same_keys(void **state)
 
 static int prepare_clients(const struct frontend_args *args)
 {
-	const struct access_request r = {.unix_path = "/sock"};
 	char text[CLIENT_ACCESS_WHY] = "";
 	int err;
 
 	client_access_free(&clients);
 	clients = (struct client_access){0};
-	assert_int_equal(client_access_prepare(&clients, args, &r, text), -EINPROGRESS);
-	while ((err = client_access_prepare(&clients, args, &r, text)) == -EINPROGRESS)
+	assert_int_equal(client_access_prepare(&clients, args, NULL, text), -EINPROGRESS);
+	while ((err = client_access_prepare(&clients, args, NULL, text)) == -EINPROGRESS)
 		assert_int_equal(loop_receive(args->loop, true), 0);
 	snprintf(why, sizeof(why), "%s", text);
-	return err ?: client_access_prepare(&clients, args, &r, text);
+	return err ?: client_access_prepare(&clients, args, NULL, text);
 }
 
-static void tls_files_and_groups_are_read_beside_the_loop(void **state)
+static void tls_files_are_read_beside_the_loop(void **state)
 {
 	struct loop_calls calls;
 	struct loop loop;
@@ -182,9 +184,9 @@ static void tls_files_and_groups_are_read_beside_the_loop(void **state)
 	assert_int_equal(prepare_clients(&args), 0);
 	assert_non_null(clients.credentials);
 	assert_ptr_equal(clients.conf, &conf.export);
-	set_option("export.unix_group", "xbd-no-such-group");
+	set_psk("a:0\n", 0600);
 	assert_int_equal(prepare_clients(&args), -EINVAL);
-	assert_non_null(strstr(why, "groupadd"));
+	assert_non_null(strstr(why, "keys.psk:1: the key"));
 	loop_calls_free(&calls);
 	loop_free(&loop);
 }
@@ -195,7 +197,7 @@ int main(void)
 		TEST(other_machines_need_tls_or_an_explicit_word),
 		TEST(credentials_that_do_not_fit_are_refused),
 		TEST(a_group_that_cannot_connect_is_refused),
-		TEST(tls_files_and_groups_are_read_beside_the_loop),
+		TEST(tls_files_are_read_beside_the_loop),
 		cmocka_unit_test(an_edited_psk_file_has_the_same_keys),
 	};
 

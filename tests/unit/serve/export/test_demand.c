@@ -34,6 +34,34 @@ static void it_lingers_after_its_last_use(void **state)
 	EXPECT(&d, 45, TICK, CLOSE, DEMAND_SERVING);
 }
 
+static void a_pin_lasts_while_its_command_repeats_it(void **state)
+{
+	struct demand d = {0};
+
+	EXPECT(&d, 0, PIN_STEADY, NOTHING, DEMAND_OPENING);
+	EXPECT(&d, 2, TICK, NOTHING, DEMAND_WATCHING, .has_vacated = true);
+	EXPECT(&d, 2, YIELD, STAY, DEMAND_SERVING);
+	assert_true(d.is_steady);
+	EXPECT(&d, 6, TICK, NOTHING, DEMAND_SERVING);
+	assert_false(d.is_steady);
+	EXPECT(&d, 7, TICK, CLOSE, DEMAND_SERVING);
+
+	EXPECT(&d, 10, PIN, NOTHING, DEMAND_SERVING);
+	assert_false(d.is_steady);
+	EXPECT(&d, 10, RELEASE, STAY, DEMAND_SERVING);
+	EXPECT(&d, 10, UNPIN, NOTHING, DEMAND_SERVING);
+	EXPECT(&d, 10, RELEASE, CLOSE, DEMAND_SERVING);
+
+	EXPECT(&d, 20, PIN, NOTHING, DEMAND_OPENING, .is_own = true);
+	EXPECT(&d, 9000, TICK, NOTHING, DEMAND_SERVING);
+	EXPECT(&d, 9000, NAME_MISSING, ADMIT, DEMAND_WATCHING, .is_own = true);
+	EXPECT(&d, 9000, NAME_GROWN, LOOK_AGAIN, DEMAND_WATCHING, .is_own = true);
+	EXPECT(&d, 9000, NAME_GROWN, ADMIT, DEMAND_WATCHING, .is_own = true, .is_outgrown = true);
+	/* The look-up hangs. */
+	EXPECT(&d, 9001, TICK, NOTHING, DEMAND_SERVING, .is_own = true, .has_waiters = true);
+	EXPECT(&d, 9002, TICK, ADMIT, DEMAND_SERVING, .is_own = true, .has_waiters = true);
+}
+
 static void it_serves_on_for_a_minute_of_resync(void **state)
 {
 	struct demand d = {.used_ns = START_NS};
@@ -193,6 +221,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_lingers_after_its_last_use),
+		cmocka_unit_test(a_pin_lasts_while_its_command_repeats_it),
 		cmocka_unit_test(it_serves_on_for_a_minute_of_resync),
 		cmocka_unit_test(what_holds_others_up_does_not_linger),
 		cmocka_unit_test(paths_get_a_new_size_by_a_new_opening),

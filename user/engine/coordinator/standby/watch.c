@@ -416,15 +416,6 @@ void co_standby_take_if_free(struct co *co, uint32_t last_epoch)
 	take_volume(co);
 }
 
-void co_open_if_free(struct co *co, uint64_t now_ns, uint32_t last_epoch)
-{
-	struct co_standby_config cfg = co->standby.cfg;
-
-	cfg.only_watches = true;
-	co_stand_by(co, now_ns, &cfg);
-	co_standby_take_if_free(co, last_epoch);
-}
-
 void co_standby_configure(struct co *co, const struct co_standby_config *cfg)
 {
 	if (cfg->wrote_in != co->standby.cfg.wrote_in)

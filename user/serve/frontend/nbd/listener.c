@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Connections are accepted, if their address is allowed. Each listener takes one per iteration of
+ * Connections are accepted, if their address is allowed. The listener takes one per iteration of
  * the loop, so that a flood neither delays requests nor outruns a client's handshake.
  */
 #include <errno.h>
@@ -85,7 +85,7 @@ static bool evict_handshake(struct nbd_server *s, bool is_tcp)
 static void open_connection(struct nbd_listener *li, int fd)
 {
 	struct nbd_server *s = li->server;
-	bool is_tcp = li == &s->listeners[1];
+	bool is_tcp = li == &s->tcp;
 	struct sockaddr_storage peer;
 
 	if (s->draining || !admit_client(s, fd, &peer)) {
@@ -94,7 +94,7 @@ static void open_connection(struct nbd_listener *li, int fd)
 		nbd_session_open(li, fd, &peer, NULL);
 		s->count.connections++;
 		nbd_server_check_later(s);
-	} else if (GUARD(HANDSHAKE_YIELDS, evict_handshake(s, is_tcp))) {
+	} else if (li->waiting_fd < 0 && GUARD(HANDSHAKE_YIELDS, evict_handshake(s, is_tcp))) {
 		li->waiting_fd = fd;
 		li->retry = true;
 	} else {
@@ -102,6 +102,11 @@ static void open_connection(struct nbd_listener *li, int fd)
 		nbd_log_refusal(s, &peer, "all connections are in use");
 		close(fd);
 	}
+}
+
+void nbd_server_take(struct nbd_server *s, int fd)
+{
+	open_connection(&s->local, fd);
 }
 
 static void on_accept(struct loop_cb *cb, int res, unsigned flags)
@@ -128,16 +133,16 @@ void nbd_listener_start(struct nbd_listener *li)
 	int waiting = li->waiting_fd;
 	struct io_uring_sqe *sqe;
 
-	if (li->fd < 0 || li->accepting || li->server->draining)
+	if (li->accepting || li->server->draining)
 		return;
 	li->waiting_fd = -1;
+	li->retry = false;
 	if (waiting >= 0)
 		open_connection(li, waiting);
-	if (li->waiting_fd >= 0)
+	if (li->fd < 0 || li->waiting_fd >= 0)
 		return;
 	li->on_accept.fn = on_accept;
 	sqe = loop_sqe(li->server->loop, &li->on_accept);
 	io_uring_prep_accept(sqe, li->fd, NULL, NULL, SOCK_CLOEXEC);
 	li->accepting = true;
-	li->retry = false;
 }

@@ -15,12 +15,27 @@ static const char *const awaited[] = {[NBD_GREET] = "flags",
 				      [NBD_STARTTLS] = "tls",
 				      [NBD_COMMAND] = "command"};
 
+/* TLS cannot pass to another process. */
+static bool is_bound(const struct nbd_session *ss)
+{
+	return ss->tcp || ss->tls.ssl;
+}
+
+unsigned nbd_server_bound_conns(const struct nbd_server *s)
+{
+	unsigned n = 0;
+
+	for (const struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++)
+		n += ss->fd >= 0 && is_bound(ss) && nbd_conn_in_transmission(&ss->conn);
+	return n;
+}
+
 static bool can_be_parked(const struct nbd_session *ss)
 {
 	const struct nbd_conn *c = &ss->conn;
 
 	return nbd_conn_is_at_boundary(c) && !c->active && !nbd_conn_has_output(c) &&
-	       !c->output.is_ahead && !ss->receiving && !ss->sending && !ss->tls.ssl && !ss->tcp;
+	       !c->output.is_ahead && !ss->receiving && !ss->sending && !is_bound(ss);
 }
 
 bool nbd_server_pause(struct nbd_server *s, bool is_paused)
@@ -31,7 +46,7 @@ bool nbd_server_pause(struct nbd_server *s, bool is_paused)
 	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->nsessions; ss++) {
 		if (ss->fd < 0)
 			continue;
-		if (is_paused && ss->tcp) /* TLS cannot pass to another process */
+		if (is_paused && is_bound(ss))
 			nbd_conn_drain(&ss->conn);
 		is_quiet &= can_be_parked(ss);
 		if (is_change)
@@ -151,6 +166,10 @@ void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entr
 
 	if (fd < 0)
 		return;
+	if (!json_object_get(entry, "awaits")) {
+		nbd_server_take(s, fd);
+		return;
+	}
 	admission_restore(&admission, entry);
 	if (admission.uses_tls && !prepare_tls(s, fd, &peer)) {
 		close(fd);
@@ -162,7 +181,7 @@ void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entr
 		close(fd);
 		return;
 	}
-	ss = nbd_session_open(&s->listeners[0], fd, &peer, &admission);
+	ss = nbd_session_open(&s->local, fd, &peer, &admission);
 	if (admission.uses_tls)
 		ss->conn.tls = NBD_TLS_REQUIRED;
 	s->count.connections++;

@@ -11,7 +11,8 @@
 bool nbd_server_pause(struct nbd_server *s, bool is_paused);
 /* Appends an entry for each connection that can be parked, and ends its session. */
 void nbd_server_park(struct nbd_server *s, struct parcel *p, json_t *entries);
-/* Takes the connection of such an entry, or of a greeter. parked: see channel_state.h. */
+/* Takes the connection of such an entry, of a greeter, or of an entry with only a socket.
+ * parked: see channel_state.h. */
 void nbd_server_adopt(struct nbd_server *s, struct parcel *p, const json_t *entry,
 		      const struct writer_record *parked);
 /* For the connections that the portal has admitted: as apply_grants of struct frontend_ops. */

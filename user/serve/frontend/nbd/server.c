@@ -24,14 +24,9 @@ static void log_refusal(struct nbd_env *env, struct nbd_conn *c, const char *cau
 	nbd_session_log_refusal(nbd_session_of(c), cause);
 }
 
-static bool is_listening(const struct nbd_server *s)
-{
-	return s->listeners[0].fd >= 0 || s->listeners[1].fd >= 0;
-}
-
 bool nbd_server_is_drained(const struct nbd_server *s)
 {
-	return s->draining && s->open == 0 && !is_listening(s);
+	return s->draining && s->open == 0 && s->tcp.fd < 0;
 }
 
 void nbd_server_run(struct nbd_server *s)
@@ -60,8 +55,6 @@ static bool check_config(const struct nbd_server_config *cfg, char *why)
 		snprintf(why, NBD_WHY, "an export name must have 1 to %u bytes", NBD_NAME_MAX);
 	else if (cfg->tcp_tls && !cfg->credentials)
 		snprintf(why, NBD_WHY, "TLS needs certificates or pre-shared keys");
-	else if (!cfg->unix_path && !cfg->tcp)
-		snprintf(why, NBD_WHY, "neither a Unix socket nor a TCP address is given");
 	else
 		return true;
 	return false;
@@ -97,40 +90,25 @@ static void set_environment(struct nbd_server *s, const struct nbd_export *e)
 	s->env.refused = log_refusal;
 }
 
-static int open_sockets(struct nbd_server *s, const struct nbd_server_config *cfg, char *why)
+static int open_socket(struct nbd_server *s, const struct nbd_server_config *cfg, char *why)
 {
-	for (unsigned i = 0; i < 2; i++) {
-		s->listeners[i].server = s;
-		s->listeners[i].fd = -1;
-		s->listeners[i].tls = cfg->credentials ? NBD_TLS_OFFERED : NBD_TLS_NONE;
-	}
-	if (cfg->only_adopts)
+	if (!cfg->tcp)
 		return 0;
+	if (!cfg->tcp_tls && !cfg->tcp_insecure && !nbd_address_is_loopback(cfg->tcp))
+		return text_why(
+			why, NBD_WHY, -EACCES,
+			"without TLS only loopback addresses are allowed: others could read "
+			"and change the volume");
 	if (cfg->tcp_tls)
-		s->listeners[1].tls = NBD_TLS_REQUIRED;
-	if (cfg->unix_path)
-		s->listeners[0].fd =
-			unix_try_listen(cfg->unix_path, cfg->unix_access, &s->file, why);
-	if (cfg->unix_path && s->listeners[0].fd < 0)
-		return s->listeners[0].fd;
-	if (cfg->tcp && !cfg->tcp_tls && !cfg->tcp_insecure && !nbd_address_is_loopback(cfg->tcp)) {
-		snprintf(why, NBD_WHY,
-			 "without TLS only loopback addresses are allowed: others could read and "
-			 "change the volume");
-		return -EACCES;
-	}
-	if (cfg->tcp)
-		s->listeners[1].fd = nbd_socket_listen_tcp(cfg->tcp, &s->port, why);
-	if (cfg->tcp && s->listeners[1].fd < 0)
-		return s->listeners[1].fd;
-	return 0;
+		s->tcp.tls = NBD_TLS_REQUIRED;
+	s->tcp.fd = nbd_socket_listen_tcp(cfg->tcp, &s->port, why);
+	return s->tcp.fd < 0 ? s->tcp.fd : 0;
 }
 
 static void free_server(struct nbd_server *s)
 {
-	for (unsigned i = 0; i < 2; i++)
-		nbd_listener_close(&s->listeners[i]);
-	unix_remove_file(&s->file);
+	nbd_listener_close(&s->local);
+	nbd_listener_close(&s->tcp);
 	nbd_renewal_stop(s);
 	pages_free(s->sessions, s->sessions_max * sizeof(*s->sessions));
 	pages_free(s->tls_buffers, s->sessions_max * NBD_TLS_BYTES);
@@ -148,8 +126,11 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return text_why(why, NBD_WHY, -ENOMEM, "out of memory");
-	s->listeners[0].fd = s->listeners[1].fd = -1;
-	s->listeners[0].waiting_fd = s->listeners[1].waiting_fd = -1;
+	s->local = s->tcp =
+		(struct nbd_listener){.server = s,
+				      .fd = -1,
+				      .waiting_fd = -1,
+				      .tls = cfg->credentials ? NBD_TLS_OFFERED : NBD_TLS_NONE};
 	s->loop = l;
 	s->task = cfg->task;
 	s->env.blk = blk;
@@ -161,24 +142,20 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 	list_init(&s->ready);
 	err = allocate_memory(s, cfg, why);
 	if (!err)
-		err = open_sockets(s, cfg, why);
+		err = open_socket(s, cfg, why);
 	if (err) {
 		free_server(s);
 		return err;
 	}
 	set_environment(s, &cfg->export);
-	/* A snapshot's clients come from the socket of its volume. */
-	s->env.requires_name = cfg->only_adopts && strchr(cfg->export.name, '@');
-	if (!cfg->accepts_later)
-		nbd_server_accept(s);
+	s->env.requires_name = cfg->requires_name;
 	*out = s;
 	return 0;
 }
 
 void nbd_server_accept(struct nbd_server *s)
 {
-	nbd_listener_start(&s->listeners[0]);
-	nbd_listener_start(&s->listeners[1]);
+	nbd_listener_start(&s->tcp);
 }
 
 /* An old writer that cannot be identified would come back as a new client. */
@@ -198,18 +175,11 @@ unsigned nbd_server_drop_outdated(struct nbd_server *s)
 
 static void stop_accepting(struct nbd_server *s)
 {
-	for (unsigned i = 0; i < 2; i++) {
-		struct nbd_listener *li = &s->listeners[i];
-
-		if (li->accepting) {
-			struct io_uring_sqe *sqe = loop_sqe(s->loop, NULL);
-
-			io_uring_prep_cancel(sqe, &li->on_accept, 0);
-		} else {
-			nbd_listener_close(li);
-		}
-	}
-	unix_remove_file(&s->file);
+	nbd_listener_close(&s->local);
+	if (s->tcp.accepting)
+		io_uring_prep_cancel(loop_sqe(s->loop, NULL), &s->tcp.on_accept, 0);
+	else
+		nbd_listener_close(&s->tcp);
 }
 
 void nbd_server_shutdown(struct nbd_server *s)
@@ -233,7 +203,7 @@ void nbd_server_shutdown(struct nbd_server *s)
 
 static bool has_pending_io(const struct nbd_server *s)
 {
-	bool pending = s->listeners[0].accepting || s->listeners[1].accepting;
+	bool pending = s->tcp.accepting;
 
 	for (unsigned i = 0; i < s->nsessions; i++)
 		pending |= s->sessions[i].receiving || s->sessions[i].sending;

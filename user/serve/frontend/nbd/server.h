@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The NBD front end: a server on the event loop that listens on a Unix socket, a TCP address or
- * both, and opens a channel of the block layer for each connection.
+ * The NBD front end: a server on the event loop that is given local connections, and may listen on
+ * a TCP address. It opens a channel of the block layer for each connection.
  *
  * The callbacks of the loop only receive, and wake the owner's task. That calls nbd_server_run
  * after blk_run, which sends the iteration's replies together. All calls come from the loop's
  * thread.
  *
  * The files of this directory, in the order in which a command passes through them:
- *   socket       opens the listening sockets
+ *   socket       opens the TCP socket
  *   listener     accepts connections
  *   session      one connection: its socket, with tls_session and tls if it uses TLS
  *   conn         the protocol of one connection, as a sans-I/O state machine:
@@ -66,7 +66,6 @@ struct nbd_callbacks {
 };
 
 struct nbd_credentials;
-struct unix_access;
 
 struct nbd_export {
 	const char *name;	 /* 1..255 bytes; "" means it too: see requires_name */
@@ -74,10 +73,7 @@ struct nbd_export {
 };
 
 struct nbd_server_config {
-	struct nbd_export export; /* strings are copied */
-	const char *unix_path;	  /* NULL = none */
-	/* Group and mode of its socket; NULL = 0660: its group may connect too. */
-	const struct unix_access *unix_access;
+	struct nbd_export export;	    /* strings are copied */
 	const struct sockaddr_storage *tcp; /* NULL = none */
 	/* Clients may use TLS; it outlives the server. NULL = no TLS. */
 	struct nbd_credentials *credentials;
@@ -90,22 +86,19 @@ struct nbd_server_config {
 	unsigned handshake_ms; /* a client that takes longer is closed; 0 = 10000 */
 	struct nbd_callbacks callbacks;
 	struct loop_task *task; /* NULL = the owner runs in every iteration */
-	bool only_adopts;	/* it has no socket of its own: see parking.h */
-	bool accepts_later;	/* clients that connect wait for nbd_server_accept */
+	bool requires_name;	/* the default name does not mean this export */
 };
 
 struct nbd_server;
 
-/*
- * Listen. Errors: -EADDRINUSE (a living server has the socket), -EEXIST (something that is not a
- * socket is at unix_path), -EACCES, -EINVAL, -ENOMEM, other errno values of socket calls; then
- * `why` (NBD_WHY bytes) says in words what went wrong. A socket file left by a dead process is
- * replaced.
- */
+/* Errors are those of socket calls, with the cause in `why` (NBD_WHY bytes). */
 int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 		    const struct nbd_server_config *cfg, char *why);
 
+/* TCP clients wait until then. */
 void nbd_server_accept(struct nbd_server *s);
+/* Takes a new connection of a Unix socket. */
+void nbd_server_take(struct nbd_server *s, int fd);
 
 /* Starts zeroed. */
 struct nbd_ticket {
@@ -154,6 +147,8 @@ const struct nbd_counters *nbd_server_counters(struct nbd_server *s);
 const struct blk_stats *nbd_server_stats(const struct nbd_server *s);
 /* Open connections that have finished their handshake. */
 unsigned nbd_server_conns(const struct nbd_server *s);
+/* Those of them that cannot be parked. */
+unsigned nbd_server_bound_conns(const struct nbd_server *s);
 /* Port of the TCP socket (useful when 0 was asked for); 0 if there is none. */
 uint16_t nbd_server_port(const struct nbd_server *s);
 

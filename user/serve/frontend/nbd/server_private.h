@@ -76,8 +76,7 @@ struct nbd_server {
 	struct nbd_counters count;
 	struct blk_stats stats;
 	struct nbd_callbacks callbacks;
-	struct nbd_listener listeners[2]; /* Unix, TCP */
-	struct unix_file file;
+	struct nbd_listener local, tcp; /* only the second has a socket */
 	struct nbd_refusals refusals;
 	struct nbd_credentials *credentials; /* NULL = no TLS */
 	uint8_t *tls_buffers;		     /* for each session */

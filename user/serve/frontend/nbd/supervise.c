@@ -68,9 +68,10 @@ void nbd_server_check(struct loop_timer *t)
 	uint64_t now = loop_now(s->loop);
 	bool again = s->draining && s->open;
 
-	for (unsigned i = 0; i < 2; i++)
-		if (s->listeners[i].retry)
-			nbd_listener_start(&s->listeners[i]);
+	if (s->local.retry)
+		nbd_listener_start(&s->local);
+	if (s->tcp.retry)
+		nbd_listener_start(&s->tcp);
 	for (unsigned i = 0; i < s->nsessions; i++) {
 		struct nbd_session *ss = &s->sessions[i];
 

@@ -12,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/error.h"
 #include "serve/frontend/vhost/mapping.h"
 #include "serve/frontend/vhost/parking.h"
 #include "sys/io/loop_request.h"
@@ -35,11 +34,8 @@ struct client {
 struct vhost_server {
 	struct vhost_server_config cfg;
 	struct loop *loop;
-	struct unix_file file;
-	struct loop_request *poll;
 	struct loop_timer timer;
-	int fd; /* -1 = none */
-	bool acceptable, is_paused;
+	bool is_paused;
 	struct client client[VHOST_CLIENTS_MAX];
 };
 
@@ -224,14 +220,6 @@ static void handle_readable(void *client)
 	loop_task_wake(c->server->cfg.task);
 }
 
-static void handle_acceptable(void *server)
-{
-	struct vhost_server *s = server;
-
-	s->acceptable = true;
-	loop_task_wake(s->cfg.task);
-}
-
 static void handle_timer(struct loop_timer *t)
 {
 	loop_task_wake(container_of(t, struct vhost_server, timer)->cfg.task);
@@ -283,62 +271,33 @@ void vhost_server_run(struct vhost_server *s)
 		run_client(c);
 		wake_by(s, vhost_device_deadline(&c->device));
 	}
-	for (unsigned n = 0; s->acceptable && n < VHOST_CLIENTS_MAX; n++) {
-		int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
-
-		s->acceptable = fd >= 0;
-		if (fd >= 0)
-			(void)open_client(s, fd);
-	}
 }
 
 bool vhost_server_has_work(const struct vhost_server *s)
 {
-	bool work = s->acceptable;
+	bool work = false;
 
 	FOR_CLIENTS (c, s)
 		work |= vhost_device_has_work(&c->device) || may_receive(c);
 	return work;
 }
 
-int vhost_server_open(struct vhost_server **out, struct loop *l,
-		      const struct vhost_server_config *cfg, char *why)
+struct vhost_server *vhost_server_open(struct loop *l, const struct vhost_server_config *cfg)
 {
 	struct vhost_server *s = pages_alloc_sparse(sizeof(*s));
-	int fd;
 
 	if (!s)
-		return text_why(why, UNIX_WHY, -ENOMEM, "out of memory");
-	fd = cfg->path ? unix_try_listen(cfg->path, cfg->access, &s->file, why) : -1;
-	if (cfg->path && fd < 0) {
-		pages_free(s, sizeof(*s));
-		return fd;
-	}
-	if (fd >= 0)
-		(void)fcntl(fd, F_SETFL, O_NONBLOCK);
+		return NULL;
 	s->cfg = *cfg;
 	s->loop = l;
 	s->timer.fn = handle_timer;
-	s->fd = fd;
-	*out = s;
-	return 0;
-}
-
-void vhost_server_accept(struct vhost_server *s)
-{
-	if (s->fd < 0)
-		return;
-	s->poll = loop_request_poll(s->loop, s->fd, POLL_ENDS, handle_acceptable, s);
-	if (!s->poll)
-		s->cfg.warn("cannot accept connections: out of memory");
+	return s;
 }
 
 bool vhost_server_drain(struct vhost_server *s)
 {
 	bool drained = true;
 
-	stop_polling(s->loop, &s->poll);
-	s->acceptable = false;
 	FOR_CLIENTS (c, s)
 		drained &= vhost_device_drain(&c->device);
 	return drained;
@@ -397,9 +356,6 @@ void vhost_server_close(struct vhost_server *s)
 		return;
 	(void)vhost_server_drain(s);
 	loop_timer_cancel(s->loop, &s->timer);
-	unix_remove_file(&s->file);
-	if (s->fd >= 0)
-		close(s->fd);
 	FOR_CLIENTS (c, s)
 		close_client(c, true);
 	pages_free(s, sizeof(*s));

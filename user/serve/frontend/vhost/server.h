@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The vhost-user-blk front end: a Unix socket on the event loop, and a device for each connection.
+/* The vhost-user-blk front end: a device for each connection that it is given.
  * The loop's callbacks only note events and wake the task; vhost_server_run does the work. */
 #ifndef XBD_VHOST_SERVER_H
 #define XBD_VHOST_SERVER_H
@@ -15,16 +15,12 @@ struct vhost_server;
 
 struct vhost_server_config {
 	struct vhost_export export;
-	const char *path; /* NULL = it only adopts connections */
-	const struct unix_access *access;
 	struct loop_task *task; /* NULL = the owner runs in every iteration */
 	void (*warn)(const char *text);
 };
 
-/* Errors are those of unix_try_listen. Clients wait until vhost_server_accept. */
-int vhost_server_open(struct vhost_server **out, struct loop *l,
-		      const struct vhost_server_config *cfg, char *why);
-void vhost_server_accept(struct vhost_server *s);
+/* NULL = out of memory. */
+struct vhost_server *vhost_server_open(struct loop *l, const struct vhost_server_config *cfg);
 void vhost_server_run(struct vhost_server *s);
 bool vhost_server_has_work(const struct vhost_server *s);
 /* Takes no more requests. True: all are complete, or left to the next export. */

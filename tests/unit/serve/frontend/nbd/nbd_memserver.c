@@ -9,14 +9,18 @@
  * credentials for TLS, clients over TCP have to use it, unless --tls-optional.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <getopt.h>
+#include <poll.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "sys/io/loop_request.h"
 #include "sys/io/patience.h"
 #include "sys/io/signals.h"
+#include "sys/io/unix.h"
 #include "../../../engine/block/memory.h"
 #include "serve/frontend/nbd/credentials.h"
 #include "serve/frontend/nbd/server.h"
@@ -77,6 +81,7 @@ static void print_counters(void)
 
 struct options {
 	struct nbd_server_config cfg;
+	const char *unix_path;
 	struct blk_config blk;
 	struct sockaddr_storage addr;
 	struct nbd_credentials_config tls;
@@ -102,7 +107,7 @@ static bool parse_options(struct options *o, int argc, char **argv)
 
 		switch (opt) {
 		case 'u':
-			o->cfg.unix_path = optarg;
+			o->unix_path = optarg;
 			break;
 		case 't':
 			in->sin_port = htons((uint16_t)number);
@@ -148,6 +153,12 @@ static bool parse_options(struct options *o, int argc, char **argv)
 	return true;
 }
 
+static void take_clients(void *listener)
+{
+	for (int fd; (fd = accept4(*(int *)listener, NULL, NULL, SOCK_CLOEXEC)) >= 0;)
+		nbd_server_take(server, fd);
+}
+
 int main(int argc, char **argv)
 {
 	struct options o = {.cfg.export = {.name = "mem", .description = "memory for tests"},
@@ -159,8 +170,10 @@ int main(int argc, char **argv)
 	struct loop_signals signals = {.fn = on_signal};
 	struct loop_calls calls;
 	char why[NBD_WHY];
+	struct loop_request *poll = NULL;
+	struct unix_file file = {0};
 	unsigned tries = 0;
-	int err;
+	int err, listener = -1;
 
 	((struct sockaddr_in *)&o.addr)->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	if (!parse_options(&o, argc, argv))
@@ -184,15 +197,27 @@ int main(int argc, char **argv)
 	do
 		err = nbd_server_open(&server, &loop, &blk, &o.cfg, why);
 	while (patience(err, &tries));
+	if (!err && o.unix_path) {
+		do
+			listener = unix_listen(o.unix_path, NULL, &file, why);
+		while (patience(listener, &tries));
+		err = listener < 0 ? listener : fcntl(listener, F_SETFL, O_NONBLOCK);
+		poll = err ? NULL
+			   : loop_request_poll(&loop, listener, POLLERR, take_clients, &listener);
+	}
 	if (err) {
 		fprintf(stderr, "%s\n", why);
 		return 1;
 	}
+	nbd_server_accept(server);
 	loop_hook_add(&loop, &hook);
 	printf("ready %u\n", nbd_server_port(server));
 	fflush(stdout);
 	err = loop_run(&loop);
 	print_counters();
+	if (poll)
+		loop_request_close(&loop, poll);
+	unix_remove_file(&file);
 	loop_hook_remove(&loop, &hook);
 	while (!nbd_server_disconnect(server) && !loop_turn(&loop, true))
 		;

@@ -2,6 +2,7 @@
 #include "served.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,6 +12,8 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+
+#include "sys/io/unix.h"
 
 char dir[64], path[96];
 
@@ -27,9 +30,9 @@ int setup(void **state)
 	f->cfg.export = (struct nbd_export){.name = "vol"};
 	f->cfg.conns_max = 64;
 	f->blk_cfg.now_ns = &f->loop.now_ns;
-	f->cfg.unix_path = path;
+	f->listener = unix_listen(path, NULL, &(struct unix_file){0}, f->why);
 	*state = f;
-	return 0;
+	return f->listener < 0 || fcntl(f->listener, F_SETFL, O_NONBLOCK) ? -1 : 0;
 }
 
 int teardown(void **state)
@@ -40,6 +43,7 @@ int teardown(void **state)
 	blk_free(&f->blk);
 	loop_free(&f->loop);
 	memory_free(&f->memory);
+	close(f->listener);
 	unlink(path);
 	rmdir(dir);
 	free(f);
@@ -48,10 +52,15 @@ int teardown(void **state)
 
 int open_server(struct fixture *f)
 {
+	int err;
+
 	blk_free(&f->blk);
 	f->blk_cfg.channels_max = f->cfg.conns_max + (f->cfg.tcp ? NBD_UNIX_RESERVE : 0);
-	return memory_attach(&f->memory, &f->blk, f->blk_cfg)
-		       ?: nbd_server_open(&f->server, &f->loop, &f->blk, &f->cfg, f->why);
+	err = memory_attach(&f->memory, &f->blk, f->blk_cfg)
+		      ?: nbd_server_open(&f->server, &f->loop, &f->blk, &f->cfg, f->why);
+	if (!err)
+		nbd_server_accept(f->server);
+	return err;
 }
 
 void close_server(struct fixture *f)
@@ -64,10 +73,14 @@ void close_server(struct fixture *f)
 
 void turns(struct fixture *f, unsigned n)
 {
+	int fd;
+
 	while (n--) {
 		assert_int_equal(loop_turn(&f->loop, false), 0);
 		if (!f->server)
 			continue;
+		if ((fd = accept4(f->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0)
+			nbd_server_take(f->server, fd);
 		blk_run(&f->blk);
 		nbd_server_run(f->server);
 		blk_end_turn(&f->blk);

@@ -22,6 +22,7 @@ struct fixture {
 	struct blk_config blk_cfg;
 	struct nbd_server_config cfg;
 	struct nbd_server *server;
+	int listener; /* of `path`; each turn passes one connection on */
 	char why[NBD_WHY];
 };
 

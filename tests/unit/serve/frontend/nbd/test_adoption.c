@@ -27,7 +27,7 @@ static void open_snapshot(struct fixture *f, const char *const *names)
 {
 	snapshots = names;
 	f->cfg.export.name = "vol@s";
-	f->cfg.only_adopts = true;
+	f->cfg.requires_name = true;
 	assert_int_equal(open_server(f), 0);
 	f->blk.cfg.older_name = name_older;
 }
@@ -136,7 +136,7 @@ static void the_default_name_never_opens_a_snapshot_of_the_service(void **state)
 	hear_end(f, fd);
 
 	close_server(f);
-	f->cfg.only_adopts = false; /* as on a socket of its own */
+	f->cfg.requires_name = false; /* as on a socket of its own */
 	assert_int_equal(open_server(f), 0);
 	fd = greet(f);
 	assert_int_equal(negotiate(f, fd, NBD_OPT_GO, "", "\0", 2), NBD_REP_ACK);

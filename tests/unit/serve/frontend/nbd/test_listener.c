@@ -53,6 +53,7 @@ static void open_server(struct fixture *f, struct sockaddr_storage *tcp)
 	f->cfg.export = (struct nbd_export){.name = "vol"};
 	f->cfg.tcp = tcp;
 	assert_int_equal(nbd_server_open(&f->server, &f->loop, &unused, &f->cfg, f->why), 0);
+	nbd_server_accept(f->server);
 }
 
 static void close_server(struct fixture *f)

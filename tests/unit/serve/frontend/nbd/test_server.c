@@ -14,26 +14,23 @@
 #include <cmocka.h>
 
 #include "served.h"
+#include "sys/io/unix.h"
 
 static void a_stale_socket_is_replaced_a_used_one_is_not(void **state)
 {
 	struct fixture *f = *state;
-	struct nbd_server *second = NULL;
-	struct sockaddr_un un = {.sun_family = AF_UNIX};
+	struct unix_file file, second;
 	struct stat st;
-	int fd = socket(AF_UNIX, SOCK_STREAM, 0);
 
-	memcpy(un.sun_path, path, strlen(path));
-	assert_int_equal(bind(fd, (struct sockaddr *)&un, sizeof(un)), 0);
-	close(fd); /* bound by nobody now */
-	assert_int_equal(open_server(f), 0);
+	close(f->listener); /* bound by nobody now */
+	f->listener = unix_try_listen(path, NULL, &file, f->why);
+	assert_true(f->listener >= 0);
 	assert_int_equal(stat(path, &st), 0);
 	assert_int_equal(st.st_mode & 07777, 0660);
-	assert_int_equal(nbd_server_open(&second, &f->loop, &f->blk, &f->cfg, f->why), -EADDRINUSE);
-	assert_null(second);
+	assert_int_equal(unix_try_listen(path, NULL, &second, f->why), -EADDRINUSE);
 	assert_non_null(strstr(f->why, "in use"));
 	assert_int_equal(stat(path, &st), 0);
-	close_server(f);
+	unix_remove_file(&file);
 	assert_int_equal(stat(path, &st), -1);
 }
 
@@ -43,20 +40,17 @@ static void bad_configurations_are_explained(void **state)
 	struct sockaddr_storage addr = {.ss_family = AF_INET};
 	struct sockaddr_in *in = (struct sockaddr_in *)&addr;
 	char longer[200];
-	FILE *file = fopen(path, "w");
+	struct unix_file file;
 
-	fclose(file);
-	assert_int_equal(open_server(f), -EEXIST);
-	assert_non_null(strstr(f->why, "not a socket"));
 	unlink(path);
+	fclose(fopen(path, "w"));
+	assert_int_equal(unix_try_listen(path, NULL, &file, f->why), -EEXIST);
+	assert_non_null(strstr(f->why, "not a socket"));
 	memset(longer, 'x', sizeof(longer));
 	longer[199] = 0;
-	f->cfg.unix_path = longer;
-	assert_int_equal(open_server(f), -EINVAL);
-	f->cfg.unix_path = "/nonexistent/directory/sock";
-	assert_int_equal(open_server(f), -ENOENT);
-	f->cfg.unix_path = NULL;
-	assert_int_equal(open_server(f), -EINVAL);
+	assert_int_equal(unix_try_listen(longer, NULL, &file, f->why), -EINVAL);
+	assert_int_equal(unix_try_listen("/nonexistent/directory/sock", NULL, &file, f->why),
+			 -ENOENT);
 	f->cfg.tcp = &addr;
 	in->sin_addr.s_addr = htonl(INADDR_ANY);
 	assert_int_equal(open_server(f), -EACCES);
@@ -149,7 +143,6 @@ static void shutdown_finishes_what_runs(void **state)
 {
 	struct fixture *f = *state;
 	static uint8_t data[8192];
-	struct stat st;
 	int fd, idle, half;
 
 	assert_int_equal(open_server(f), 0);
@@ -166,7 +159,7 @@ static void shutdown_finishes_what_runs(void **state)
 	turns(f, 10);
 	assert_false(nbd_server_is_drained(f->server));
 	assert_int_equal(nbd_server_conns(f->server), 1);
-	assert_int_equal(stat(path, &st), -1);
+	hear_end(f, dial());
 	memory_run(&f->memory, 1);
 	turns(f, 10);
 	assert_true(nbd_server_is_drained(f->server));
@@ -179,8 +172,11 @@ static void shutdown_finishes_what_runs(void **state)
 
 static void shutdown_of_an_idle_server_completes(void **state)
 {
+	struct sockaddr_storage tcp = {.ss_family = AF_INET};
 	struct fixture *f = *state;
 
+	((struct sockaddr_in *)&tcp)->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	f->cfg.tcp = &tcp;
 	assert_int_equal(open_server(f), 0);
 	turns(f, 2);
 	nbd_server_shutdown(f->server);

@@ -73,6 +73,8 @@ static void connections_and_timeouts_wake_the_task(void **state)
 	assert_int_equal(open_server(f), 0);
 	assert_false(is_woken(f, false));
 	fd = dial();
+	nbd_server_take(f->server, accept(f->listener, NULL, NULL));
+	nbd_server_run(f->server);
 	while (!f->server->count.e_handshake_timeout)
 		assert_true(is_woken(f, true));
 	close(fd);
@@ -104,10 +106,12 @@ static void listening_does_not_wait_for_the_directory(void **state)
 	struct fixture *f = *state;
 	int fd = open(dir, O_RDONLY);
 
+	close(f->listener);
 	assert_int_equal(flock(fd, LOCK_EX), 0);
-	assert_int_equal(open_server(f), -EADDRINUSE);
+	assert_int_equal(unix_try_listen(path, NULL, &(struct unix_file){0}, f->why), -EADDRINUSE);
 	close(fd);
-	assert_int_equal(open_server(f), 0);
+	f->listener = unix_try_listen(path, NULL, &(struct unix_file){0}, f->why);
+	assert_true(f->listener >= 0);
 }
 
 static int connect_beside_a_busy_volume(struct fixture *f)

@@ -38,8 +38,7 @@ struct ram {
 	uint8_t status;
 };
 
-static char dir[32], warning[256];
-static struct sockaddr_un address = {.sun_family = AF_UNIX};
+static char warning[256];
 static struct loop loop;
 static struct loop_tasks tasks;
 static struct loop_task task;
@@ -108,22 +107,30 @@ static void open_server(void)
 {
 	static const uint64_t version;
 	const struct vhost_server_config cfg = {.export = {.blk = &blk, .writer_version = &version},
-						.path = address.sun_path,
 						.task = &task,
 						.warn = keep_warning};
-	char why[UNIX_WHY];
 
-	snprintf(dir, sizeof(dir), "/tmp/xbd-vhost-XXXXXX");
-	assert_non_null(mkdtemp(dir));
-	snprintf(address.sun_path, sizeof(address.sun_path), "%s/sock", dir);
 	assert_int_equal(loop_init(&loop, 64, 8), 0);
 	loop_tasks_init(&tasks, &loop);
 	loop_task_init(&task, &tasks, run_server);
 	assert_int_equal(memory_init(&memory, 1 << 20, RING), 0);
 	assert_int_equal(memory_attach(&memory, &blk, (struct blk_config){.now_ns = &loop.now_ns}),
 			 0);
-	assert_int_equal(vhost_server_open(&server, &loop, &cfg, why), 0);
-	vhost_server_accept(server);
+	server = vhost_server_open(&loop, &cfg);
+	assert_non_null(server);
+}
+
+static int connect_client(void)
+{
+	struct parcel *p = parcel_new(json_object());
+	int ends[2];
+
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+	json_object_set_new(p->state, "socket", parcel_add_fd(p, ends[1]));
+	close(ends[1]);
+	vhost_server_adopt(server, p, p->state, NULL);
+	parcel_free(p);
+	return ends[0];
 }
 
 /* Within each test, because cmocka installs its own handler of SIGBUS after the setup. */
@@ -131,8 +138,7 @@ static void start(void)
 {
 	open_server();
 	warning[0] = 0;
-	client = socket(AF_UNIX, SOCK_STREAM, 0);
-	assert_int_equal(connect(client, (struct sockaddr *)&address, sizeof(address)), 0);
+	client = connect_client();
 	ram_fd = memfd_create("guest", 0);
 	assert_int_equal(ftruncate(ram_fd, RAM_BYTES), 0);
 	ram = mmap(NULL, RAM_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, ram_fd, 0);
@@ -162,7 +168,7 @@ static int tear_down(void **state)
 	close(client);
 	close(ram_fd);
 	close(kick);
-	return rmdir(dir);
+	return 0;
 }
 
 static void a_ring_without_memory_is_reported_without_a_further_event(void **state)

@@ -11,6 +11,8 @@
  *	VIEW		cut		volume tag	VIEW_R, with the ticket in `commit`
  *	PEEK, PEEK_LIST	cut		ticket		DATA, LIST_R
  *	PEEK_REGIONS	since		ticket		REGIONS_R; `ver` is the cut
+ *
+ * With XBD_REGIONS_DATA in its `count`, PEEK_REGIONS is about the data of the view.
  */
 #ifndef XBD_HISTORY_H
 #define XBD_HISTORY_H

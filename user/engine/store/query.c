@@ -65,14 +65,14 @@ bool list_start(struct store *st, struct store_op *op)
 static bool is_asked_for(const struct table_region *r, const struct store_op *op)
 {
 	return (r->bad && !(op->flags & STORE_F_WRITTEN)) ||
-	       (op->flags & STORE_F_DATA ? r->data : r->highest > op->ver);
+	       (op->flags & STORE_F_DATA && r->data) || r->highest > op->ver;
 }
 
 static uint32_t region_flags(const struct table_region *r, const struct store_op *op)
 {
 	bool full = op->flags & STORE_F_DATA && r->data == XBD_REGION_BLOCKS && !r->bad;
 
-	return full ? XBD_REGION_FULL : 0;
+	return full && r->highest <= op->ver ? XBD_REGION_FULL : 0;
 }
 
 int query_regions(struct store *st, struct store_op *op)

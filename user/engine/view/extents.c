@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * EXTENTS. The stores name, from memory, the regions that were written after some version: these
- * candidates are all that can hold data or changes. For changes, both snapshots are listed there.
+ * EXTENTS. The stores name, from memory, the regions that may hold data, or that were written after
+ * some version. For changes, both snapshots are listed in these candidates.
  */
 #include "engine/view/private.h"
 
@@ -63,45 +63,61 @@ static uint64_t find_since(const struct view_layer *newer, const struct view_lay
 	return since;
 }
 
+static uint64_t first_block(uint32_t region)
+{
+	return (uint64_t)(region & ~XBD_REGION_FULL) * XBD_REGION_BLOCKS;
+}
+
+static bool is_scanned(const struct view_scan *s, const struct view_op *op)
+{
+	return s->older == op->req->older && op->at >= s->from && op->at < s->to;
+}
+
 static void start_scan(struct view *v, struct view_op *op)
 {
 	const struct view_layer *older = older_of(v, op);
 
 	op->phase = OP_SCANS;
 	op->nlanes = 0;
+	if (is_scanned(&v->scan, op))
+		return;
 	for (const struct view_layer *l = v->layer; l && op->at < l->blocks;
 	     l = older ? NULL : l->base) {
 		struct view_query *q = &op->lane[op->nlanes++].query;
 
 		query_start(v, op, q, l, XBD_T_PEEK_REGIONS, op->at, 1);
 		q->since = older ? find_since(l, older, q->index) : 0;
+		q->asks = older ? 0 : XBD_REGIONS_DATA;
 	}
 }
 
 /* In blocks of the volume. */
 static uint64_t start_of(const struct view_query *q, uint32_t region)
 {
-	return (uint64_t)q->index * q->layer->volume->shard_blocks +
-	       (uint64_t)region * XBD_REGION_BLOCKS;
+	return (uint64_t)q->index * q->layer->volume->shard_blocks + first_block(region);
 }
 
 /* Merges the replies, as far as all of them reach. */
-static void take_scan(struct view_op *op)
+static void take_scan(struct view *v, const struct view_op *op)
 {
+	/* A newer layer may hide what is full in its base, and a rollback what is full in its own.
+	 */
+	uint32_t full = op->req->older || v->layer->base ? 0 : XBD_REGION_FULL;
 	uint32_t used[VIEW_LANES] = {0};
+	struct view_scan *s = &v->scan;
 
-	op->horizon = op->end;
+	*s = (struct view_scan){op->at, UINT64_MAX, op->req->older};
 	for (uint32_t k = 0; k < op->nlanes; k++) {
 		const struct view_query *q = &op->lane[k].query;
-		uint32_t end = q->layer->volume->shard_blocks / XBD_REGION_BLOCKS;
 
-		if (q->more && q->regions[q->count - 1] < end)
-			end = q->regions[q->count - 1] + 1;
-		op->horizon = min_u64(op->horizon, start_of(q, end));
+		s->to = min_u64(s->to, start_of(q, 0) + q->layer->volume->shard_blocks);
+		if (q->more)
+			s->to = min_u64(s->to,
+					start_of(q, q->regions[q->count - 1]) + XBD_REGION_BLOCKS);
 	}
-	for (op->ncandidates = op->next_candidate = 0;;) {
-		uint64_t least = op->horizon;
-		uint32_t from = 0;
+	for (;;) {
+		uint64_t least = s->to;
+		uint32_t from = 0, named;
 
 		for (uint32_t k = 0; k < op->nlanes; k++) {
 			const struct view_query *q = &op->lane[k].query;
@@ -111,26 +127,36 @@ static void take_scan(struct view_op *op)
 				from = k;
 			}
 		}
-		if (least == op->horizon)
+		if (least == s->to)
 			return;
-		used[from]++;
-		if (op->ncandidates &&
-		    op->candidate[op->ncandidates - 1] == least / XBD_REGION_BLOCKS)
+		named = op->lane[from].query.regions[used[from]++];
+		if (s->count && first_block(s->region[s->count - 1]) == least)
 			continue;
-		if (op->ncandidates == XBD_REGIONS_MAX)
-			op->horizon = least;
+		if (s->count == XBD_REGIONS_MAX)
+			s->to = least;
 		else
-			op->candidate[op->ncandidates++] = (uint32_t)(least / XBD_REGION_BLOCKS);
+			s->region[s->count++] =
+				(uint32_t)(least / XBD_REGION_BLOCKS) | (named & full);
 	}
+}
+
+static void take_candidates(const struct view_scan *s, struct view_op *op)
+{
+	op->horizon = min_u64(op->end, s->to);
+	op->ncandidates = op->next_candidate = 0;
+	for (uint32_t i = 0; i < s->count && first_block(s->region[i]) < op->horizon; i++)
+		if (first_block(s->region[i]) + XBD_REGION_BLOCKS > op->at)
+			op->candidate[op->ncandidates++] = s->region[i];
 }
 
 static bool add_candidates(struct view_op *op)
 {
 	for (; op->next_candidate < op->ncandidates; op->next_candidate++) {
-		uint64_t first = (uint64_t)op->candidate[op->next_candidate] * XBD_REGION_BLOCKS;
+		uint32_t region = op->candidate[op->next_candidate];
+		uint32_t state = region & XBD_REGION_FULL ? 0 : CO_MAP_ASK;
 
-		if (!add_run(op, first, HOLE) ||
-		    !add_run(op, first + XBD_REGION_BLOCKS, CO_MAP_ASK))
+		if (!add_run(op, first_block(region), HOLE) ||
+		    !add_run(op, first_block(region) + XBD_REGION_BLOCKS, state))
 			return false;
 	}
 	return true;
@@ -179,7 +205,9 @@ static void start_comparing(struct view *v, struct view_op *op)
 static bool take_results(struct view *v, struct view_op *op)
 {
 	if (op->phase == OP_SCANS) {
-		take_scan(op);
+		if (!is_scanned(&v->scan, op))
+			take_scan(v, op);
+		take_candidates(&v->scan, op);
 		return op->req->older || add_candidates(op);
 	}
 	for (uint32_t k = 0; k < op->nlanes; k++)

@@ -57,6 +57,7 @@ struct view_query {
 	uint8_t type;	/* XBD_T_PEEK* */
 	uint8_t slot;	/* of `attempt`; XBD_SLOT_NONE = there is none */
 	uint8_t tried;	/* slots */
+	uint8_t asks;	/* PEEK_REGIONS: XBD_REGIONS_DATA or 0 */
 	uint32_t index; /* of the shard */
 	uint32_t block; /* in the shard; PEEK_REGIONS: the region */
 	/* Bit i = block + i of a PEEK. Other types count as one block. */
@@ -121,6 +122,14 @@ struct view_cached {
 	struct view_places places;
 };
 
+/* The candidates of the last scan. They stay true, and reach beyond the request that caused it. */
+struct view_scan {
+	uint64_t from, to; /* blocks of the volume */
+	uint16_t older;
+	uint32_t count;
+	uint32_t region[XBD_REGIONS_MAX]; /* of the volume, with XBD_REGION_FULL */
+};
+
 struct view {
 	struct view_effects effects;
 	void *ctx;
@@ -136,6 +145,7 @@ struct view {
 	uint32_t nvolumes, nlayers, ncached;
 	struct view_layer *layer;
 	struct view_cached *cache;
+	struct view_scan scan;
 	struct view_node node[VIEW_NODES_MAX];
 	struct read_paths paths;
 	struct window *own_windows; /* where none is shared: by node, then that for all nodes */

@@ -149,6 +149,7 @@ static void send_to(struct view *v, const struct view_query *q, unsigned slot, u
 	} else if (type == XBD_T_PEEK_REGIONS) {
 		s.ver = s.ver2;
 		s.ver2 = q->since;
+		s.count = q->asks;
 		s.stamp = id;
 	}
 	v->counters.sends++;

@@ -114,9 +114,11 @@ static void take_regions(struct view_query *q, const struct xbd_msg *m)
 	if (q->count)
 		codec_copy_body(q->regions, m);
 	for (uint32_t i = 0; i < q->count; i++) {
-		if (q->regions[i] < least || q->regions[i] >= XBD_BLOCKS_END / XBD_REGION_BLOCKS)
+		uint32_t region = q->regions[i] & ~(q->asks ? XBD_REGION_FULL : 0);
+
+		if (region < least || region >= XBD_REGIONS_END)
 			return;
-		least = q->regions[i] + 1;
+		least = region + 1;
 	}
 	if (q->count || !q->more)
 		q->todo = 0;

@@ -214,8 +214,11 @@ static void regions_with_data_leave_out_zeroes(void **state)
 {
 	struct rig *rig = *state;
 	uint32_t r[4];
-	struct store_op op = {
-		.kind = STORE_REGIONS, .flags = STORE_F_DATA, .shard = 5, .regions = r};
+	struct store_op op = {.kind = STORE_REGIONS,
+			      .flags = STORE_F_DATA,
+			      .shard = 5,
+			      .ver = UINT64_MAX,
+			      .regions = r};
 
 	for (uint32_t i = 0; i < 64; i += 16)
 		assert_int_equal(rig_write(rig, 5, 640 + i, 16, 8), 0);
@@ -236,6 +239,12 @@ static void regions_with_data_leave_out_zeroes(void **state)
 	assert_int_equal(rig_do(rig, &op), 0);
 	assert_int_equal(op.count, 1);
 	assert_int_equal(r[0], 10);
+	/* A snapshot may still have the data that was trimmed after its cut. */
+	op.count = 4;
+	op.ver = 8;
+	assert_int_equal(rig_do(rig, &op), 0);
+	assert_int_equal(op.count, 2);
+	assert_int_equal(r[1], 20000 / 64);
 }
 
 static void regions_finds_what_is_newer(void **state)

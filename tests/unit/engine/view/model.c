@@ -188,17 +188,26 @@ static void send_list(struct model *m, uint32_t node, const struct image *im, st
 static void send_regions(struct model *m, uint32_t node, const struct image *im, uint64_t since,
 			 struct xbd_send r)
 {
+	bool asks_data = r.count == XBD_REGIONS_DATA && node; /* node 0 is of an older release */
 	uint32_t regions[XBD_REGIONS_MAX];
 
-	for (uint32_t b = r.block * XBD_REGION_BLOCKS; b < shard_blocks[im->volume]; b++) {
-		if (find_stored(im, r.shard, b).ver <= since)
+	r.count = 0;
+	for (uint32_t k = r.block; k < shard_blocks[im->volume] / XBD_REGION_BLOCKS; k++) {
+		unsigned found = 0;
+
+		for (uint32_t i = 0; i < XBD_REGION_BLOCKS; i++) {
+			struct stored b = find_stored(im, r.shard, k * XBD_REGION_BLOCKS + i);
+
+			found += asks_data ? b.content != 0 : b.ver > since;
+		}
+		if (!found)
 			continue;
 		if (r.count == XBD_REGIONS_MAX) {
 			r.flags = XBD_F_MORE;
 			break;
 		}
-		regions[r.count++] = b / XBD_REGION_BLOCKS;
-		b |= XBD_REGION_BLOCKS - 1;
+		regions[r.count++] =
+			k | (asks_data && found == XBD_REGION_BLOCKS ? XBD_REGION_FULL : 0);
 	}
 	r.body = regions;
 	r.body_len = r.count * 4u;
@@ -236,6 +245,8 @@ static void serve(void *ctx, uint32_t node, const struct xbd_send *s)
 	} else if (!r.status && s->commit != ticket) {
 		r.status = XBD_S_INVALID;
 	}
+	if (r.status && is_regions)
+		r.count = 0;
 	if (r.status || s->type == XBD_T_VIEW)
 		reply(m, node, &r);
 	else if (is_regions)

@@ -53,7 +53,7 @@ static void check_content(struct model *m)
 
 	find_runs(m, 0);
 	for (uint32_t b = 0; b < im->blocks; b++)
-		assert_true(state_of[b] == CO_MAP_ASK || !im->truth[b].content);
+		assert_true(state_of[b] == CO_MAP_ASK || !state_of[b] == !!im->truth[b].content);
 	for (unsigned n = 0; n < 12; n++) {
 		uint32_t first = model_random(m, BLOCKS / XBD_OP_BLOCKS) * XBD_OP_BLOCKS;
 		uint8_t map[XBD_OP_BLOCKS];

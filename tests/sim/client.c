@@ -336,6 +336,8 @@ static void random_op(struct host *h, struct creq *q)
 	if (dice < s->opt.maps) {
 		q->from = 0;
 		q->to = s->chk.cells;
+		if (s->opt.long_maps && dice % 2 && prng_percent(&s->work, s->opt.long_maps))
+			q->n = s->opt.blocks - h->missing - q->block;
 		issue_read(h, q, dice % 2 ? CO_MAP : CO_FLUSH);
 		return;
 	}

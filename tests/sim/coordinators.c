@@ -132,6 +132,24 @@ static uint32_t chain_length(const struct co *co, const struct co_req *req)
 	return n;
 }
 
+static bool is_unfinished(const struct co_op *op)
+{
+	return op->phase != OP_FREE && op->phase != OP_COMPLETE;
+}
+
+/* A split request has several unfinished operations, and counts once. */
+static bool is_last_of_request(const struct co *co, uint32_t index)
+{
+	const struct co_op *all = co->operations.all;
+	uint32_t before = 0;
+
+	if (!is_unfinished(&all[index]))
+		return false;
+	for (uint32_t i = 0; all[index].req->splits && i < index; i++)
+		before += is_unfinished(&all[i]) && all[i].req == all[index].req;
+	return before == all[index].req->splits;
+}
+
 /* Each request of the clients is in one place, and nothing else is. */
 static void check_requests(const struct host *h)
 {
@@ -142,9 +160,7 @@ static void check_requests(const struct host *h)
 
 	for (uint32_t i = 0; i < co->cfg.ops_max; i++) {
 		used += co->operations.all[i].phase != OP_FREE;
-		n += co->operations.all[i].phase != OP_FREE &&
-		     co->operations.all[i].phase != OP_COMPLETE &&
-		     is_of_client(co, co->operations.all[i].req);
+		n += is_last_of_request(co, i) && is_of_client(co, co->operations.all[i].req);
 	}
 	if (used != co->operations.used)
 		sim_fail(h->sim, "co %u: %u operations in use, counted %u", h->inst, used,

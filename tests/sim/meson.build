@@ -143,6 +143,14 @@ foreach name, args : {'': ['--set', 'co_regions=1', '--set', 'blocks=256'], ', w
         args: [sim, '--seed-start', '600001', '--seeds', sanitized ? '50' : '80|3000', '--jobs', '2', '--set', 'scrub_ms=50'] + args,
         suite: 'sim', timeout: 600)
 endforeach
+# Large enough for gaps in trims, and for scans that reach beyond a request.
+large = ['--set', 'blocks=2048', '--set', 'wide=60', '--set', 'zeroes=10', '--set', 'maps=30', '--set', 'long_maps=50']
+foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
+    test('simulator, large sparse volumes' + name, by_length, suite: 'sim', timeout: 900,
+        args: [sim, '--seed-start', '800001', '--seeds', sanitized ? '20' : '60|1500', '--jobs', '2'] + large + args)
+endforeach
+test('simulator, large sparse volumes without their guards', find_program('../control/units/fails_without.sh'), suite: 'sim',
+    args: ['TRIM_CONTINUES REPLY_ENDS_WITH_WRITE', sim, '--seeds', '100'] + large, timeout: 300)
 test('simulator, real store', by_length,
     args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '100' : '200|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)

@@ -63,6 +63,7 @@
 	X(zeroes, "zeroes and trims, of 100")                                                      \
 	X(wide, "... that are as long as they can be, of 100")                                     \
 	X(maps, "map queries and flushes, of 100")                                                 \
+	X(long_maps, "... that reach to the end, of 100; never drawn")                             \
 	X(nbd, "NBD connections per coordinator; 0 = its clients do without")                      \
 	X(hang_up, "commands before which an NBD client hangs up, of 1000")                        \
 	X(max_iops, "rate limit of each host; 0 = none")                                           \

@@ -206,7 +206,8 @@ static int create_reads(struct co *co)
 	rs->by_number = calloc(co->ring_size, sizeof(struct co_op *));
 	rs->scratch_mem = aligned_alloc(XBD_BLOCK_SIZE, (size_t)SCRATCH_MAX * 2 * XBD_BLOCK_SIZE);
 	co->cache.data = malloc(CACHE_BLOCKS * sizeof(*co->cache.data));
-	if (!rs->by_number || !rs->scratch_mem || !co->cache.data)
+	co->replies.body = malloc(REPLIES * sizeof(*co->replies.body));
+	if (!rs->by_number || !rs->scratch_mem || !co->cache.data || !co->replies.body)
 		return -ENOMEM;
 	for (; rs->nscratch < SCRATCH_MAX; rs->nscratch++)
 		rs->scratch[rs->nscratch] =
@@ -346,6 +347,7 @@ void co_free(struct co *co)
 	free(co->versions.bucket);
 	free(co->reads.by_number);
 	free(co->reads.scratch_mem);
+	free(co->replies.body);
 	free(co->cache.data);
 	free(co->runs.pool);
 	free(co->runs.buffers);

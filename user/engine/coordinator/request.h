@@ -69,6 +69,7 @@ struct co_req {
 	struct co_req *next;
 	uint64_t start_ns;
 	uint32_t shard, block, count;
+	uint32_t splits; /* TRIM, ZERO: its operations that have not ended, less one */
 	uint64_t seq;
 };
 

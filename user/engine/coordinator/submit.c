@@ -149,6 +149,7 @@ void co_submit_waiting(struct co *co)
 void co_submit_own(struct co *co, struct co_req *req)
 {
 	req->start_ns = co->now;
+	req->splits = req->res = 0;
 	req->refs++;
 	if (co->fenced) {
 		co_finish(co, req, -XBD_EFENCED);

@@ -20,19 +20,20 @@ static struct {
 	bool is_silent, is_stacked;
 	bool collides; /* its data differs from TAG, but has the same checksum */
 	unsigned reads;
+	uint32_t far; /* a block that its extents show as data; 0 = none */
 } base;
 
 static void answer_extents(struct co_req *req, uint32_t first, uint32_t end)
 {
-	const uint32_t edge[] = {base.data_from, base.data_to, end};
+	const uint32_t edge[] = {base.data_from, base.data_to, base.far ?: end, base.far + 1, end};
 	struct co_run *run = (struct co_run *)req->buf;
 
-	for (unsigned i = 0; i < 3; i++) {
+	for (unsigned i = 0; i < 5; i++) {
 		uint32_t to = edge[i] < end ? edge[i] : end;
 
 		if (to <= first)
 			continue;
-		*run++ = (struct co_run){to - first, i == 1 ? 0 : CO_MAP_ZERO | CO_MAP_HOLE};
+		*run++ = (struct co_run){to - first, i % 2 ? 0 : CO_MAP_ZERO | CO_MAP_HOLE};
 		first = to;
 	}
 	run->blocks = 0;
@@ -162,6 +163,18 @@ static void a_trim_is_left_out_only_where_the_base_is_empty_too(void **state)
 	assert_true(reads_as(w, REGION, CO_CHUNK, 0));
 	assert_true(reads_as(w, 3 * REGION - BLOCK, BLOCK, 0));
 	assert_int_equal(w->store[0].block[63].ver + w->store[0].block[192].ver, 0);
+}
+
+static void a_trim_leaves_out_the_gaps_of_the_base(void **state)
+{
+	struct world *w = *state;
+
+	base.far = 50 * XBD_REGION_BLOCKS;
+	world_do(w, CO_WRITE, 20ull * REGION, BLOCK, 1);
+	world_do(w, CO_TRIM, 0, 100 * REGION, 0);
+	for (uint32_t r = 0; r < 100; r++)
+		assert_int_equal(w->store[0].block[r * XBD_REGION_BLOCKS].flags & XBD_F_TRIM,
+				 r == 1 || r == 2 || r == 20 || r == 50 ? XBD_F_TRIM : 0);
 }
 
 static void extents_and_maps_show_inherited_data(void **state)
@@ -336,6 +349,7 @@ int main(void)
 		TEST_CLONE(a_warm_read_asks_no_store),
 		TEST_CLONE(a_warm_read_needs_a_lease),
 		TEST_CLONE(a_trim_is_left_out_only_where_the_base_is_empty_too),
+		TEST_CLONE(a_trim_leaves_out_the_gaps_of_the_base),
 		TEST_CLONE(extents_and_maps_show_inherited_data),
 		TEST_CLONE(damage_in_the_base_matters_only_where_it_is_inherited),
 		TEST_CLONE(flattening_copies_only_inherited_data),

@@ -157,6 +157,45 @@ static void a_long_answer_ends_early(void **state)
 	assert_int_equal(told, 511 * XBD_REGION_BLOCKS);
 }
 
+static void a_block_of_a_damaged_table_is_no_hole(void **state)
+{
+	struct world *w = *state;
+
+	for (uint32_t i = 0; i < NODES; i++)
+		w->store[i].block[5].flags = XBD_F_BAD;
+	assert_memory_equal(world_do(w, CO_MAP, 4 * BLOCK, 2 * BLOCK, 0)->r.buf, "\3\0", 2);
+}
+
+static unsigned count_questions(struct world *w)
+{
+	unsigned before = questions(w, XBD_T_LIST) + questions(w, XBD_T_REGIONS);
+
+	is_run(world_do(w, CO_EXTENTS, 3 * REGION, 2 * REGION, 0), 0, 1, CO_MAP_ASK);
+	is_run(world_do(w, CO_EXTENTS, 4 * REGION, 9 * REGION, 0), 0, 9, HOLE);
+	assert_int_equal(world_do(w, CO_MAP, 3 * REGION, BLOCK, 0)->r.buf[0], 0);
+	assert_int_equal(world_do(w, CO_MAP, 4 * REGION - BLOCK, BLOCK, 0)->r.buf[0], HOLE);
+	return questions(w, XBD_T_LIST) + questions(w, XBD_T_REGIONS) - before;
+}
+
+static void replies_are_kept_while_nothing_is_written(void **state)
+{
+	struct world *w = *state;
+
+	world_do(w, CO_WRITE, 3 * REGION, BLOCK, 1);
+	assert_int_equal(count_questions(w), 2);
+	assert_int_equal(count_questions(w), 0);
+	hold_all(w, XBD_T_WRITE);
+	world_submit(w, CO_WRITE, 0, BLOCK, 1);
+	assert_int_equal(count_questions(w), 4);
+	let_all(w, XBD_T_WRITE);
+	world_step(w);
+	assert_int_equal(count_questions(w), 2);
+	for (uint32_t i = 0; i < NODES; i++)
+		w->store[i].silent = true;
+	world_run(w, 2000 * MS);
+	assert_false(world_submit(w, CO_MAP, 3 * REGION, BLOCK, 0)->done); /* without a lease */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup_open, world_teardown)
 
 int main(void)
@@ -168,6 +207,8 @@ int main(void)
 		TEST(what_a_store_lacks_is_not_told_wrong),
 		TEST(zeroes_that_are_not_complete_are_waited_for),
 		TEST(a_long_answer_ends_early),
+		TEST(a_block_of_a_damaged_table_is_no_hole),
+		TEST(replies_are_kept_while_nothing_is_written),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

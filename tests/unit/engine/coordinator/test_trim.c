@@ -70,11 +70,16 @@ static void an_empty_volume_is_trimmed_by_one_question(void **state)
 static void a_trim_is_sent_where_data_is(void **state)
 {
 	struct world *w = *state;
+	struct want *q;
 
 	open_with_data(w, 100, 201, 100);
+	world_do(w, CO_WRITE, 104 * REGION, BLOCK, 1); /* behind a short gap */
 	hold_all(w, XBD_T_WRITE);
-	world_submit(w, CO_TRIM, 0, CO_RANGE, 0);
-	is_sent(w, 100 * XBD_REGION_BLOCKS, 101 * XBD_REGION_BLOCKS);
+	q = world_submit(w, CO_TRIM, 0, CO_RANGE, 0);
+	is_sent(w, 100 * XBD_REGION_BLOCKS, 5 * XBD_REGION_BLOCKS);
+	assert_false(q->done);
+	is_sent(w, 200 * XBD_REGION_BLOCKS, XBD_REGION_BLOCKS);
+	assert_true(q->done);
 	world_submit(w, CO_TRIM, 150 * REGION + BLOCK, 200 * REGION, 0);
 	assert_int_equal(world_kept(w, 0, XBD_T_WRITE), 0); /* it is gone already */
 	let_all(w, XBD_T_WRITE);
@@ -82,6 +87,23 @@ static void a_trim_is_sent_where_data_is(void **state)
 	hold_all(w, XBD_T_WRITE);
 	world_submit(w, CO_TRIM, 150 * REGION + BLOCK, 200 * REGION, 0);
 	is_sent(w, 150 * XBD_REGION_BLOCKS + 1, XBD_REGION_BLOCKS - 1);
+}
+
+/* Its client may have left, and the write may be that of the next one. */
+static void a_split_trim_does_not_undo_a_later_write(void **state)
+{
+	struct world *w = *state;
+	struct want *trim, *write;
+
+	open_with_data(w, 100, 401, 100);
+	hold_all(w, XBD_T_WRITE);
+	trim = world_submit(w, CO_TRIM, 0, CO_RANGE, 0);
+	write = world_submit(w, CO_WRITE, 400 * REGION, BLOCK, 1);
+	let_all(w, XBD_T_WRITE);
+	world_step(w);
+	assert_true(trim->done && write->done);
+	assert_true(world_is(world_do(w, CO_READ, 400 * REGION, BLOCK, 0), 1));
+	assert_true(world_is(world_do(w, CO_READ, 400 * REGION + 5 * BLOCK, BLOCK, 0), 0));
 }
 
 /* 400 of the regions: an answer has room for 256. */
@@ -262,6 +284,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(an_empty_volume_is_trimmed_by_one_question),
 		TEST_NEW(a_trim_is_sent_where_data_is),
+		TEST_NEW(a_split_trim_does_not_undo_a_later_write),
 		TEST_NEW(more_data_takes_more_questions),
 		TEST_NEW(a_small_trim_asks_nothing),
 		TEST(what_a_store_lacks_is_trimmed),

@@ -347,7 +347,7 @@ static void trim_covers_128_mib(void **state)
 	world_do(w, CO_ZERO, CO_RANGE, BLOCK, 0);
 	assert_int_equal(w->store[0].block[32768].flags & XBD_F_TRIM, 0);
 	assert_true(world_is(world_do(w, CO_READ, CO_RANGE, BLOCK, 0), 0));
-	assert_int_equal(world_counters(w)->zeroes, 2);
+	assert_int_equal(world_counters(w)->zeroes, 3); /* two for the trim with a gap */
 }
 
 static void flush_returns(void **state)

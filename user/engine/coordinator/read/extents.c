@@ -50,6 +50,16 @@ static bool note_stored(const struct co_op *op, uint32_t idx, const struct xbd_l
 	return !(copy->equal >> at & 1);
 }
 
+/* A copy writes one run and starts again, so it fetches no more. A comparison takes all at once. */
+static void keep_first_run(struct co_op *op)
+{
+	uint64_t rest = op->read.to_copy;
+
+	op->read.inherited = op->read.to_copy = (uint32_t)take_bit_range(&rest);
+	if (rest)
+		op->req->count = first_bit(rest);
+}
+
 enum co_read_answer co_answer_take_list(struct co_op *op, const struct xbd_msg *m, bool *grows)
 {
 	struct xbd_list_entry list[XBD_REGION_BLOCKS];
@@ -63,7 +73,8 @@ enum co_read_answer co_answer_take_list(struct co_op *op, const struct xbd_msg *
 			return READ_USELESS;
 	FOR_BITS (i, op->read.todo) {
 		const struct xbd_list_entry *e = &list[(op->block + i) % XBD_REGION_BLOCKS];
-		bool zero = e->ver == 0 || (e->flags & (XBD_F_ZERO | XBD_F_TRIM));
+		bool zero = (!e->ver || e->flags & (XBD_F_ZERO | XBD_F_TRIM)) &&
+			    !(e->flags & XBD_F_BAD);
 
 		if (op->write.space == SPACE_ASKED) {
 			*grows |= zero || (e->flags & XBD_F_BAD && !e->crc) || is_kept(op, e->ver);
@@ -79,6 +90,9 @@ enum co_read_answer co_answer_take_list(struct co_op *op, const struct xbd_msg *
 		if (has_version(op, i, e) && co_inherited_note_version(op, i, e->ver))
 			op->read.to_copy |= 1u << i;
 	}
+	if (op->req->step == REQ_FLATTENS && op->read.to_copy &&
+	    !(op->read.to_copy & op->read.held))
+		keep_first_run(op);
 	op->read.todo = 0;
 	return READ_TAKEN;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "engine/coordinator/read/answer.h"
+#include "engine/coordinator/read/trim.h"
 #include "engine/coordinator/state/cipher.h"
 #include "engine/coordinator/state/operation.h"
 
@@ -141,21 +142,6 @@ static uint32_t complete_runs(const struct co_op *op, const struct co_fetch *f)
 	return n;
 }
 
-/* What the answer does not cover may hold data. */
-static void take_trim_range(struct co_op *op, const struct co_run *run, uint32_t n)
-{
-	uint32_t at = op->read.base_from, end = op->read.base_to, from = end, to = at;
-
-	for (uint32_t k = 0; k < n && at < end; at += run[k++].blocks) {
-		if (run[k].state == CO_HOLE)
-			continue;
-		from = (uint32_t)min_u64(from, at);
-		to = at + run[k].blocks;
-	}
-	op->read.base_from = (uint32_t)min_u64(from, at);
-	op->read.base_to = at < end ? end : to;
-}
-
 /* Flattening continues with the blocks that could be read. */
 static void take_readable(struct co_op *op, const struct co_fetch *f, uint32_t lost)
 {
@@ -191,7 +177,7 @@ static int take_answer(struct co_op *op, const struct co_fetch *f)
 	uint64_t rest = f->blocks;
 
 	if (op->kind == CO_TRIM || op->kind == CO_ZERO) {
-		take_trim_range(op, run, f->req.res ? 0 : complete_runs(op, f));
+		co_trim_take_base(op, run, f->req.res ? 0 : complete_runs(op, f));
 		return 0;
 	}
 	if (f->req.res == -EIO && f->req.kind == CO_READ && op->req->step == REQ_FLATTENS &&

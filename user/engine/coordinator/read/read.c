@@ -9,6 +9,7 @@
 #include "engine/coordinator/read/copy.h"
 #include "engine/coordinator/read/fetch.h"
 #include "engine/coordinator/read/pending.h"
+#include "engine/coordinator/read/replies.h"
 #include "engine/coordinator/read/source.h"
 #include "engine/coordinator/state/cipher.h"
 #include "engine/coordinator/state/effects.h"
@@ -77,6 +78,11 @@ static void wait_for_window(struct co_op *op, bool front)
 	read_enqueue(&op->sh->co->read_paths, &op->queue, front);
 }
 
+static bool is_query(const struct co_op *op)
+{
+	return op->kind == CO_MAP || op->kind == CO_EXTENTS;
+}
+
 static void ask_replica(struct co_op *op)
 {
 	struct co_shard *sh = op->sh;
@@ -91,6 +97,8 @@ static void ask_replica(struct co_op *op)
 		return;
 	}
 	co_pending_forget_request(op);
+	if (is_query(op))
+		co_replies_note_question(op);
 	if (op->kind == CO_EXTENTS)
 		from = co_answer_choose_exact(op, from);
 	if (!from) {
@@ -133,6 +141,10 @@ static void ask_first(struct co_op *op, uint32_t todo)
 		co_fetch_start(op);
 	if (!op->read.todo) {
 		op->read.at = UINT64_MAX;
+		return;
+	}
+	if (is_query(op) && co_replies_recall(op)) {
+		co_pending_set_timer(op, 0);
 		return;
 	}
 	if (list_is_empty(&op->sh->co->read_paths.waiting) || !co_question_is_for_data(op)) {
@@ -309,6 +321,8 @@ void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 		return;
 	}
 	answer = co_answer_take_list(op, m, &grows);
+	if (answer == READ_TAKEN)
+		co_replies_keep(op, m);
 	if (answer != READ_TAKEN || op->write.space != SPACE_ASKED) {
 		use_answer(op, m, answer);
 		return;
@@ -325,10 +339,14 @@ void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 bool co_read_receive_regions(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct co_op *op = co_pending_find(sh, slot, m->h.ver);
+	enum co_read_answer answer;
 
 	if (!op || op->kind != CO_EXTENTS)
 		return false;
-	use_answer(op, m, co_answer_take_extents(op, m));
+	answer = co_answer_take_extents(op, m);
+	if (answer == READ_TAKEN)
+		co_replies_keep(op, m);
+	use_answer(op, m, answer);
 	return true;
 }
 

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/guard.h"
+#include "engine/coordinator/read/answer.h"
 #include "engine/coordinator/read/fetch.h"
 #include "engine/coordinator/state/awake.h"
 #include "engine/coordinator/state/content.h"
@@ -11,6 +13,8 @@
 #include "engine/coordinator/state/slots.h"
 #include "engine/coordinator/write/inflight.h"
 #include "engine/coordinator/write/write.h"
+
+#define GAP_BLOCKS (8 * XBD_REGION_BLOCKS) /* without data: worth another round trip */
 
 static uint32_t first_region(const struct co_op *op)
 {
@@ -35,25 +39,57 @@ static bool is_known(const struct co_op *op)
 	return co_content_is_known(op->sh, first_region(op), end_region(op));
 }
 
-/* Leave out what holds no data at both ends. False = nothing is left. */
+/* What the answer does not cover may hold data. */
+void co_trim_take_base(struct co_op *op, const struct co_run *run, uint32_t n)
+{
+	struct co_op_read *r = &op->read;
+	uint32_t at = r->base_from, end = r->base_to, from = end, to = end;
+
+	for (uint32_t k = 0; k < n && at < end; at += run[k++].blocks) {
+		if (run[k].state == CO_HOLE)
+			continue;
+		if (from < end && at - to >= GAP_BLOCKS)
+			break;
+		from = (uint32_t)min_u64(from, at);
+		to = at + run[k].blocks;
+	}
+	if (!n)
+		return;
+	r->base_from = from;
+	r->base_to = to;
+	r->base_end = at;
+}
+
+/* The first block from `at` on that may have data, here or in the base; `end` if there is none. */
+static uint32_t find_data(const struct co_op *op, uint32_t at, uint32_t end)
+{
+	if (at < op->read.base_to)
+		end = (uint32_t)min_u64(end, max_u64(at, op->read.base_from));
+	while (at < end && co_content_is_empty(op->sh, at / XBD_REGION_BLOCKS))
+		at += XBD_REGION_BLOCKS - at % XBD_REGION_BLOCKS;
+	return (uint32_t)min_u64(at, end);
+}
+
+/*
+ * The stores would keep a version for each block of a gap. So the operation covers the first
+ * stretch of data, and another one the rest. False = there is no data.
+ */
 static bool narrow(struct co_op *op)
 {
-	uint32_t from = first_region(op), to = end_region(op), first = UINT32_MAX, end = 0;
+	uint32_t end = op->block + op->count;
+	uint32_t limit = (uint32_t)clamp_u64(op->read.base_end ?: end, op->block, end);
+	uint32_t first = find_data(op, op->block, limit), next = first, to = first;
 
-	if (co_content_find_data(op->sh, &from, &to)) {
-		first = from * XBD_REGION_BLOCKS;
-		end = to * XBD_REGION_BLOCKS;
+	while (next < limit && next - to < GAP_BLOCKS) {
+		to = (uint32_t)min_u64(limit, next + XBD_REGION_BLOCKS - next % XBD_REGION_BLOCKS);
+		next = find_data(op, to, limit);
 	}
-	if (op->read.base_from < op->read.base_to) {
-		first = min_u64(first, op->read.base_from);
-		end = max_u64(end, op->read.base_to);
-	}
-	first = max_u64(first, op->block);
-	end = min_u64(end, op->block + op->count);
-	if (first >= end)
+	if (next < end && GUARD(TRIM_CONTINUES, next == op->block || !co_op_split(op, next)))
+		to = end;
+	if (first == to)
 		return false;
 	op->block = first;
-	op->count = end - first;
+	op->count = to - first;
 	return true;
 }
 

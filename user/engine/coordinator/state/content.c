@@ -169,13 +169,3 @@ bool co_content_is_known(const struct co_shard *sh, uint32_t from, uint32_t to)
 			return false;
 	return true;
 }
-
-bool co_content_find_data(const struct co_shard *sh, uint32_t *from, uint32_t *to)
-{
-	XBD_ASSERT(*to <= sh->nregions);
-	while (*from < *to && bitmap_test(sh->content.empty, *from))
-		++*from;
-	while (*from < *to && bitmap_test(sh->content.empty, *to - 1))
-		--*to;
-	return *from < *to;
-}

@@ -27,7 +27,10 @@ void co_content_note_empty(struct co_shard *sh, uint32_t from, uint32_t to);
 void co_content_note_data(struct co_shard *sh, uint32_t region);
 /* Is it known of each of the regions from..to - 1 whether it may hold data? */
 bool co_content_is_known(const struct co_shard *sh, uint32_t from, uint32_t to);
-/* Leaves out the regions without data at both ends. False = nothing is left. */
-bool co_content_find_data(const struct co_shard *sh, uint32_t *from, uint32_t *to);
+
+static inline bool co_content_is_empty(const struct co_shard *sh, uint32_t region)
+{
+	return bitmap_test(sh->content.empty, region);
+}
 
 #endif

@@ -69,7 +69,11 @@ void co_report(struct co_shard *sh, enum co_event what, uint8_t slot, uint64_t a
 void co_finish(struct co *co, struct co_req *req, int res)
 {
 	XBD_ASSERT(res <= 0 && req->refs > 0);
-	req->res = res;
+	req->res = req->res ?: res;
+	if (req->splits) {
+		req->splits--;
+		return;
+	}
 	if (!res && req->step == REQ_OF_CLIENT && (req->kind == CO_READ || req->kind == CO_WRITE))
 		co_headroom_note_request(co, req);
 	QUEUE_PUSH(&co->done, req);

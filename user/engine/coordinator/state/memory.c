@@ -20,6 +20,8 @@ static void release_operations(struct co *co)
 	co_discard(co, co->reads.scratch_mem, (size_t)SCRATCH_MAX * 2 * XBD_BLOCK_SIZE);
 	memset(co->cache.entry, 0, sizeof(co->cache.entry));
 	co_discard(co, co->cache.data, CACHE_BLOCKS * sizeof(*co->cache.data));
+	memset(co->replies.entry, 0, sizeof(co->replies.entry));
+	co_discard(co, co->replies.body, REPLIES * sizeof(*co->replies.body));
 }
 
 static void release_fetches(struct co *co, struct co_fetches *fs)

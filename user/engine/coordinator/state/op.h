@@ -65,6 +65,7 @@ struct co_op_read {
 	uint32_t todo;		  /* bit per block still to come */
 	uint8_t node;		  /* of `from` */
 	uint64_t request_number, at;
+	uint64_t as_of; /* MAP, EXTENTS: the last version when it asked; 0 = one was in flight */
 	struct read_attempt attempt;
 	uint8_t *scratch; /* OP_LOOKS: first and last block as they are, two blocks */
 	struct frag_set arrived;
@@ -73,7 +74,8 @@ struct co_op_read {
 	uint32_t to_copy,
 		held; /* flattening: blocks that are inherited; that the stores have data for */
 	uint32_t in_place;	     /* ... and whose overwriting takes no space */
-	uint32_t base_from, base_to; /* TRIM, ZERO: the blocks that may have data in the base */
+	uint32_t base_from, base_to; /* TRIM, ZERO: the blocks that may have data in the base, */
+	uint32_t base_end;	     /* ... of those before this one; 0 = of all */
 	bool base_asked, run_by_run;
 	bool copied; /* a write of the coordinator's own has its data */
 	uint64_t version[XBD_OP_BLOCKS];

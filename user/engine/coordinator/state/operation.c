@@ -122,6 +122,24 @@ void co_op_block(struct co_op *op)
 	list_append(&op->sh->co->operations.blocked, &op->link);
 }
 
+bool co_op_split(struct co_op *op, uint32_t at)
+{
+	struct co_op *rest = co_op_get(op->sh, op->req);
+
+	XBD_ASSERT(at > op->block && at < op->block + op->count);
+	if (!rest)
+		return false;
+	op->req->splits++;
+	rest->order = op->order;
+	rest->was_sent = op->was_sent;
+	rest->block = at;
+	rest->count = op->block + op->count - at;
+	op->count -= rest->count;
+	co_op_block(rest);
+	co_op_unblock(op->sh->co);
+	return true;
+}
+
 void co_op_block_first(struct co_op *op)
 {
 	co_op_enter(op, OP_BLOCKED);

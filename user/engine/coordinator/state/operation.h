@@ -27,6 +27,9 @@ static inline bool co_op_is_linked(const struct co_op *op)
 void co_op_block(struct co_op *op);
 /* The same, but this one comes before all others. */
 void co_op_block_first(struct co_op *op);
+/* Another operation takes the blocks from `at` on, and their place in the order. False = none is
+ * free. The request ends with the last of its operations. */
+bool co_op_split(struct co_op *op, uint32_t at);
 /* An operation has ended: the next tick tries to start the blocked ones. */
 static inline void co_op_unblock(struct co *co)
 {

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "engine/coordinator/state/headroom.h"
 #include "engine/coordinator/submit.h"
 
 #define JOBS		  16u
 #define JOBS_WITH_CLIENTS 2u
-#define IDLE_NS		  (100 * NS_MS) /* without a request: there are no clients */
 #define SCAN_BYTES	  (1ull << 31)
 
 struct copy_job {
@@ -215,7 +215,7 @@ static void start_job(struct co *co, struct copy_job *j)
 void co_flatten_tick(struct co *co)
 {
 	struct co_copier *c = co->base.copier;
-	bool has_clients = co->headroom.request_at && co->now - co->headroom.request_at < IDLE_NS;
+	bool has_clients = co_has_clients(co);
 	bool is_busy = false;
 
 	if (!c || c->res != -EINPROGRESS || co->base.rolls_back || co->base.is_closing)

@@ -9,6 +9,7 @@
 #include "engine/coordinator/recovery/members.h"
 #include "engine/coordinator/state/admission.h"
 #include "engine/coordinator/state/cuts.h"
+#include "engine/coordinator/state/discard.h"
 #include "engine/coordinator/state/slots.h"
 
 #define LOOK_NS	     (50 * NS_MS)
@@ -130,6 +131,7 @@ static void end_fill(struct co_fill *f)
 	bool is_done = !f->has_failed && !(h->formers & ~f->formers);
 
 	f->sh = NULL;
+	co_discard(sh->co, f->data, sizeof(f->data));
 	h->pause_ns = is_done ? 0 : backoff_next(h->pause_ns, LOOK_NS, PAUSE_MAX_NS);
 	h->look_at = sh->co->now + h->pause_ns;
 	if (f->has_failed) {
@@ -204,15 +206,14 @@ static void continue_fill(struct co_fill *f)
 		end_fill(f);
 		return;
 	}
-	f->due_at = UINT64_MAX;
 	for (struct co_fill_worker *w = f->worker; w < f->worker + FILL_WORKERS; w++) {
 		uint32_t region;
 
 		while (w->step == FILL_IDLE && (answer = take_region(f, &region)) == REGION_NEXT)
 			co_views_begin(f, w, region);
-		f->due_at = min_u64(f->due_at, co_views_tick(f, w));
 		is_busy |= w->step != FILL_IDLE;
 	}
+	f->due_at = co_views_tick(f);
 	if (answer == REGION_END && !is_busy)
 		end_fill(f);
 	else
@@ -262,9 +263,7 @@ bool co_fill_receive(struct co_shard *sh, const struct xbd_msg *m)
 
 	if (!f || !is_running(sh))
 		return false;
-	is_taken = m->h.type == XBD_T_REGIONS_R && take_regions(f, m);
-	for (uint32_t i = 0; i < FILL_WORKERS && !is_taken; i++)
-		is_taken = co_views_receive(f, &f->worker[i], m);
+	is_taken = m->h.type == XBD_T_REGIONS_R ? take_regions(f, m) : co_views_receive(f, m);
 	if (is_taken)
 		f->progress_at = f->due_at = sh->co->now;
 	return is_taken;

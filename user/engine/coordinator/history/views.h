@@ -7,8 +7,8 @@
 
 void co_views_begin(struct co_fill *f, struct co_fill_worker *w, uint32_t region);
 /* Sends what is due, and returns when to call again. */
-uint64_t co_views_tick(struct co_fill *f, struct co_fill_worker *w);
-/* False = the message is not for this worker. */
-bool co_views_receive(struct co_fill *f, struct co_fill_worker *w, const struct xbd_msg *m);
+uint64_t co_views_tick(struct co_fill *f);
+/* False = the message is not for a worker. */
+bool co_views_receive(struct co_fill *f, const struct xbd_msg *m);
 
 #endif

@@ -71,7 +71,7 @@ void co_headroom_note_request(struct co *co, const struct co_req *req)
 	h->request_at = co->now;
 }
 
-static bool has_clients(const struct co *co)
+bool co_has_clients(const struct co *co)
 {
 	return co->headroom.request_at && co->now - co->headroom.request_at < IDLE_NS;
 }
@@ -87,7 +87,7 @@ uint32_t co_headroom_run_blocks(const struct co *co)
 	const struct co_headroom *h = &co->headroom;
 	uint64_t tail_ns = NS_S, blocks;
 
-	if (!has_clients(co))
+	if (!co_has_clients(co))
 		return XBD_OP_BLOCKS;
 	for (unsigned i = 0; i < 2; i++)
 		if (h->tail_ns[i])
@@ -101,7 +101,7 @@ void co_headroom_use(struct co *co, uint32_t bytes)
 	struct co_headroom *h = &co->headroom;
 	uint64_t ns;
 
-	if (!has_clients(co))
+	if (!co_has_clients(co))
 		return;
 	ns = bytes * NS_S / h->bytes_per_s;
 	/* a late timer is made up for, by at most one run */

@@ -9,6 +9,8 @@
 
 #include "engine/coordinator/state/state.h"
 
+/* Has a read or write of a client ended just now? */
+bool co_has_clients(const struct co *co);
 /* A read or write of a client has succeeded. */
 void co_headroom_note_request(struct co *co, const struct co_req *req);
 /* The earliest time for the next run. */

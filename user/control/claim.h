@@ -14,7 +14,7 @@
 enum claim_kind {
 	CLAIM_MANAGER, /* by the active one */
 	CLAIM_COMMAND, /* by each command that moves data: managers leave optional steps to it */
-	CLAIM_PLAN,    /* from looking at the cluster until a step is claimed */
+	CLAIM_PLAN,    /* from looking at the cluster until the first step is claimed */
 	CLAIM_STEP,    /* of a volume, while a step is carried out */
 	CLAIM_EDIT,    /* of a volume, while it is created, grown, renamed or deleted */
 	CLAIM_BOOK,    /* of a volume, while a command opens it to change its book */

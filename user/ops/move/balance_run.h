@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * A command plans and takes steps until what it asked for holds. It plans anew before each step,
- * and leaves alone the volumes that other commands and the manager are working on.
+ * A command plans and takes steps until what it asked for holds. Only short steps share a plan. It
+ * leaves alone the volumes that other commands and the manager are working on.
  */
 #ifndef XBD_OPS_MOVE_BALANCE_RUN_H
 #define XBD_OPS_MOVE_BALANCE_RUN_H

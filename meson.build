@@ -20,6 +20,16 @@ if cc.get_id() == 'gcc'
     add_project_arguments('-fzero-init-padding-bits=all', language: 'c')
 endif
 
+# The libraries of the datapath are optimized across files, in what ships. Tests link their plain code, which is faster.
+datapath = []
+lto_link_args = []
+if cc.get_id() == 'gcc' and get_option('lto') and get_option('optimization') in ['2', '3'] and get_option('b_sanitize') == 'none'
+    datapath = ['optimization=3', 'b_lto=true']
+    lto_link_args = ['-flto', '-flto=auto'] # only the first cancels -fno-lto
+    add_project_arguments('-ffat-lto-objects', language: 'c')
+    add_project_link_arguments('-fno-lto', language: 'c')
+endif
+
 if get_option('probes')
     cc.has_header('sys/sdt.h', required: true)
     add_project_arguments('-DXBD_PROBES', language: 'c')

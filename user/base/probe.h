@@ -15,10 +15,10 @@
 #define _SDT_HAS_SEMAPHORES	1
 #include <sys/sdt.h>
 
-/* Once, in the file that has the probe. */
+/* Once, in the file that has the probe. Its note names the counter, so LTO must not rename that. */
 #define XBD_PROBE_DEFINE(name)                                                                     \
-	static volatile unsigned short xbd_##name##_semaphore                                      \
-		__attribute__((section(".probes"), used))
+	volatile unsigned short xbd_##name##_semaphore                                             \
+		__attribute__((section(".probes"), used, visibility("hidden")))
 /* Does anybody look? For what a probe needs and would cost time otherwise. */
 #define XBD_PROBED(name) __builtin_expect(xbd_##name##_semaphore, 0)
 #define XBD_PROBE(name, ...)                                                                       \

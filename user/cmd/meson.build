@@ -118,6 +118,7 @@ xbd = executable('xbd', commands_src, bpf_skel['trace'],
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
     dependencies: xbd_deps,
+    link_args: lto_link_args,
     install: true)
 
 # Not `capture`: it keeps the date of an unchanged page, which is then made again after each reconfiguration.
@@ -137,4 +138,4 @@ install_symlink('xbdd', pointing_to: 'xbd.bash', install_dir: get_option('datadi
     install_tag: 'runtime')
 
 xbdd = executable('xbdd', 'xbdd.c', 'stdout.c', include_directories: inc, dependencies: [cli, host, node],
-    install: true)
+    link_args: lto_link_args, install: true)

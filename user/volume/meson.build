@@ -7,5 +7,5 @@ lib_volume = static_library('xbd_volume', 'volume.c', 'base.c', 'book.c', 'boot_
     'handover.c', 'request_queue.c', 'resume.c', 'state.c', 'standby.c', 'standby_query.c',
     'standby_report.c', 'status.c', 'stop.c', 'transport.c', 'use.c',
     'writers.c',
-    include_directories: inc, dependencies: volume_deps)
+    include_directories: inc, dependencies: volume_deps, override_options: datapath)
 open_volume = declare_dependency(link_with: lib_volume, include_directories: inc, dependencies: volume_deps)

@@ -20,5 +20,5 @@ store_src = files(
     'table/keep.c', 'table/keep_change.c', 'table/kept.c',
     'table/map.c', 'table/pack.c', 'table/pool.c', 'table/region.c', 'table/run.c', 'table/share.c',
     'table/spacemap.c', 'table/survey.c', 'table/table.c')
-lib_store = static_library('xbd_store', store_src, include_directories: inc)
+lib_store = static_library('xbd_store', store_src, include_directories: inc, override_options: datapath)
 store = declare_dependency(link_with: lib_store, include_directories: inc, dependencies: base)

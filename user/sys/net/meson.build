@@ -17,6 +17,7 @@ lib_net = static_library('xbd_net',
     'netlink/iface.c', 'netlink/link.c', 'netlink/netlink_watch.c',
     'netlink/steering.c', 'netlink/link_change.c',
     bpf_skel['xdp_node'], bpf_skel['ackagg'], bpf_skel['fanout'], bpf_skel['exports'],
-    include_directories: inc, dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp])
+    include_directories: inc, dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp],
+    override_options: datapath)
 net = declare_dependency(link_with: lib_net, include_directories: inc,
     dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp])

@@ -15,6 +15,7 @@
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/syscall.h>
+#include <sys/sysinfo.h>
 
 #include "cmd/cli.h"
 #include "base/crc32c.h"
@@ -261,6 +262,7 @@ STUB(int, prctl, 0, int option, ...)
 STUB(int, malloc_trim, 0, size_t pad)
 STUB(int, mlockall, 0, int flags)
 STUB(unsigned, alarm, 0, unsigned seconds)
+STUB(int, get_nprocs, 2, void)
 STUB(sighandler_t, signal, SIG_DFL, int signo, sighandler_t handler)
 STUB(int, sigaction, 0, int signo, const struct sigaction *action, struct sigaction *old)
 STUB(int, sigprocmask, 0, int how, const sigset_t *set, sigset_t *old)

@@ -35,6 +35,7 @@ const struct shared_setting shared_settings[] = {
 	{"export.fold", EXPORT},
 	{"export.fan_out", EXPORT},
 	{"export.direct_reads", EXPORT},
+	{"export.spin_us", EXPORT},
 	{"export.fan_mark", EXPORT},
 	{"export.relay", EXPORT},
 	{"manager.replace_after_s", AGENT | MANAGER | METRICS},

@@ -56,8 +56,9 @@ static bool take_order(struct link *l)
 
 static void run_tick(struct link *l, uint64_t now)
 {
-	uint64_t cpu_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
-	uint64_t percent = (cpu_ns - l->cpu_ns) * 100 / (now - l->ticked_ns);
+	uint64_t cpu_ns =
+		clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - l->worker->daemon.loop.spin.spent_ns;
+	uint64_t percent = (max_u64(cpu_ns, l->cpu_ns) - l->cpu_ns) * 100 / (now - l->ticked_ns);
 	json_auto_t *active = json_array();
 	bool has_device = false, may_restart = true;
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <malloc.h>
 #include <string.h>
+#include <sys/sysinfo.h>
 
 #include "base/guard.h"
 #include "base/minmax.h"
@@ -10,7 +11,9 @@
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
 
-#define PROBE_NS     (250 * NS_MS)
+#define PROBE_NS (250 * NS_MS)
+#define TURN_NS	 500000u /* of a client or a disk's thread on this CPU, which does not end polling \
+			  */
 #define BATCH_ROUNDS 4u
 #define MMAP_BYTES   (128 << 10)
 
@@ -73,8 +76,11 @@ static void continue_stop(struct worker *w)
 /* Messages of nodes and requests of clients wake their volumes. */
 static int serve_events(struct worker *w, bool may_sleep)
 {
-	int err = loop_receive(&w->daemon.loop, may_sleep);
+	struct loop *l = &w->daemon.loop;
+	int err;
 
+	l->spin.max_ns = loop_now(l) < w->busy_until_ns ? w->spin_ns : w->cfg.conf->spin_us * 1000;
+	err = loop_receive(l, may_sleep);
 	hub_receive(&w->hub);
 	if (w->daemon.stopping && w->signals != 1u + w->daemon.hurry)
 		pass_signal_on(w);
@@ -140,6 +146,10 @@ int worker_new(struct worker **out, const struct worker_config *cfg)
 	loop_tasks_init(&w->tasks, &w->daemon.loop);
 	hub_init(&w->hub, &w->daemon.loop, cfg->conf, cfg->is_for_many);
 	err = daemon_start(&w->daemon, cfg->conf->spin_us);
+	/* With one CPU, whatever it waits for would wait for it. */
+	w->spin_ns = max_u64(cfg->conf->spin_us, get_nprocs() > 1 ? cfg->conf->export.spin_us : 0) *
+		     1000;
+	w->daemon.loop.spin.turn_ns = TURN_NS;
 	if (err || !cfg->is_for_many)
 		return err;
 	w->hub.log = log_for_hub;

@@ -48,6 +48,7 @@ struct worker {
 		STOP_AFTER_BLOCKED, /* those whose requests have ended serve on */
 	} stop_stage;
 	uint64_t probe_until_ns;
+	uint64_t busy_until_ns, spin_ns; /* while a volume is busy, it polls for so long */
 	struct worker_config cfg;
 	char name[XBD_NAME_MAX + 1];
 	struct list volumes;
@@ -66,6 +67,7 @@ struct worker_volume {
 	struct loop_task task;
 	enum worker_phase phase;
 	struct export *export; /* PHASE_OPEN */
+	struct spin_user spin;
 	struct worker *worker;
 	struct list_node link;
 	struct pin pin; /* of a command's own worker; else zero, but for `takes_over` */

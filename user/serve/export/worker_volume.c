@@ -293,9 +293,12 @@ static void give_up(struct worker_volume *v)
 static void run_volume(struct loop_task *t)
 {
 	struct worker_volume *v = container_of(t, struct worker_volume, task);
+	struct worker *w = v->worker;
 
 	log_select(&v->log);
 	if (v->phase == PHASE_OPEN) {
+		w->busy_until_ns =
+			spin_note_turn(&v->spin, daemon_now(&w->daemon)) ?: w->busy_until_ns;
 		if (export_step(v->export))
 			finish_export(v);
 	} else if (v->is_stopping) {

@@ -116,6 +116,7 @@ struct conf_export {
 	uint64_t move_rate; /* bytes per second */
 	uint32_t fold;	    /* enum net_ackagg */
 	bool fan_out, direct_reads;
+	uint32_t spin_us;
 	uint32_t fan_mark;
 	uint32_t relay;	  /* enum co_relay_mode */
 	uint32_t receive; /* enum net_transport */
@@ -332,6 +333,8 @@ struct xbd_conf {
 	  "= none. Kubernetes, Cilium, Calico and others reserve some mark bits")                  \
 	X("export", "direct_reads", export.direct_reads, BOOL, "true", 0, 0, NULL,                 \
 	  "read a replica on this host from its disk, without a message to its node")              \
+	X("export", "spin_us", export.spin_us, NUMBER, "200", 0, 1000, NULL,                       \
+	  "like spin_us, while one volume has thousands of requests a second; 0 = disabled")       \
 	X("export", "relay", export.relay, CHOICE, "auto", 0, 0, "auto|on|off",                    \
 	  "send each write to one node, which forwards it to the other replicas; auto relays "     \
 	  "only while this host's link is loaded")                                                 \

@@ -13,7 +13,6 @@
 #include "sys/io/loop_sleep.h"
 
 #define CQ_FACTOR 4u
-#define TAKEN_NS  20000u /* a look that took longer: another process has run meanwhile */
 /* Submission is retried that often while the kernel is short of memory: about a second. */
 #define SUBMIT_TRIES 1000u
 
@@ -336,7 +335,8 @@ static bool wait_awake(struct loop *l)
 		}
 		sched_yield(); /* lets other processes run */
 		now = loop_clock();
-		if (now - then > TAKEN_NS) {
+		l->spin.spent_ns += now - then > SPIN_LOOK_NS ? 0 : now - then;
+		if (now - then > (l->spin.turn_ns ?: SPIN_LOOK_NS)) {
 			l->stats.crowded++;
 			spin_note_crowded(&l->spin, now);
 			return loop_has_events(l);

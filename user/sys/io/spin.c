@@ -5,6 +5,18 @@
 
 #define LEARN_MAX_NS NS_MS /* longer waits count as this long */
 #define EVENTS_MAX   32u   /* times 16: two */
+#define BUSY_TURNS   64u
+#define BUSY_NS	     (16 * NS_MS) /* ... in this time */
+
+uint64_t spin_note_turn(struct spin_user *u, uint64_t now_ns)
+{
+	bool is_busy = now_ns - u->since_ns < BUSY_NS;
+
+	if (++u->turns < BUSY_TURNS)
+		return 0;
+	*u = (struct spin_user){now_ns};
+	return is_busy ? now_ns + BUSY_NS : 0;
+}
 
 void spin_learn(struct spin *s, uint64_t wait_ns, uint64_t events)
 {

@@ -67,6 +67,20 @@ struct reader {
 	unsigned got;
 };
 
+static void only_a_busy_user_counts(void **state)
+{
+	struct spin_user light = {0}, busy = {0};
+	uint64_t until = 0, now = 1000 * MS;
+
+	for (; now < 2000 * MS; now += 100 * US) {
+		if (now % MS == 0)
+			assert_int_equal(spin_note_turn(&light, now), 0);
+		until = spin_note_turn(&busy, now) ?: until;
+		assert_true(now < until || now < 1020 * MS);
+	}
+	assert_true(until < now + 20 * MS);
+}
+
 static void on_read(struct loop_cb *cb, int res, unsigned flags)
 {
 	assert_int_equal(res, 1);
@@ -133,6 +147,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_pays_while_single_events_come_soon),
 		cmocka_unit_test(an_idle_loop_sleeps),
+		cmocka_unit_test(only_a_busy_user_counts),
 		cmocka_unit_test(every_answer_is_seen),
 		cmocka_unit_test(timers_are_not_late_for_it),
 	};

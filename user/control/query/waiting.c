@@ -12,14 +12,14 @@
 
 #define PREFIX	   "export-"
 #define SUFFIX	   ".wait"
-#define SECOND	   ".stall"
+#define STALL	   ".stall"
 #define STANDBY	   "standby: " /* before the reason */
 #define LINE_BYTES 1200
 
 static bool make_path(char path[PATH_MAX], const struct waiting *w)
 {
 	int n = snprintf(path, PATH_MAX, "%s/" PREFIX "%s%s", w->run_dir, w->volume,
-			 w->is_second ? SECOND : SUFFIX);
+			 w->is_second ? STALL : SUFFIX);
 
 	return n > 0 && n < PATH_MAX;
 }
@@ -83,7 +83,7 @@ static int is_wait_file(const struct dirent *e)
 	const char *suffix = strrchr(e->d_name, '.') ?: "";
 
 	return !strncmp(e->d_name, PREFIX, strlen(PREFIX)) &&
-	       (!strcmp(suffix, SUFFIX) || !strcmp(suffix, SECOND));
+	       (!strcmp(suffix, SUFFIX) || !strcmp(suffix, STALL));
 }
 
 void waiting_list(struct waiting_list *out, const char *run_dir, const char *volume)
@@ -95,7 +95,7 @@ void waiting_list(struct waiting_list *out, const char *run_dir, const char *vol
 	*out = (struct waiting_list){.at = n > 0 ? calloc((size_t)n, sizeof(*out->at)) : NULL};
 	for (int i = 0; i < n; free(e[i++])) {
 		char *name = e[i]->d_name + strlen(PREFIX), *suffix = strrchr(name, '.');
-		const struct waiting file = {run_dir, name, .is_second = !strcmp(suffix, SECOND)};
+		const struct waiting file = {run_dir, name, .is_second = !strcmp(suffix, STALL)};
 		struct waiting_export *w;
 
 		*suffix = 0;

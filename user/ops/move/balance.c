@@ -10,6 +10,7 @@
 #include "control/query/domains.h"
 #include "engine/core/rules.h"
 #include "engine/placement/drop.h"
+#include "ops/volume/shards.h"
 
 #define SUCCESSOR_MS 2000u /* after a volume is closed: a host that waits for it comes first */
 
@@ -443,4 +444,38 @@ void balance_free(struct balance *b)
 		free(b->steps[i].only);
 	free(b->steps);
 	*b = (struct balance){0};
+}
+
+static int check_count(struct cluster *cl, const struct meta_volume *v)
+{
+	for (uint32_t i = 0; i < v->nshards; i++) {
+		uint32_t members = 0;
+
+		META_MEMBERS (&v->shards[i], k)
+			members++;
+		if (members != v->replicas)
+			return balance_fail_count(cl, v, i, members, v->replicas);
+	}
+	return 0;
+}
+
+static int check_witness(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	enum witness_change change;
+
+	if (!nodes_find_witness(nodes, v, &change) || change == WITNESS_IS_SETTLED)
+		return 0;
+	return cluster_fail(cl, -ENOTCONN,
+			    "witness %s has not joined volume %s yet: it and all "
+			    "replicas must be running; see \"xbd status\"",
+			    v->witness.node, v->name);
+}
+
+int balance_check_volume(struct cluster *cl, const struct cluster_view *w, const char *name)
+{
+	for (const struct meta_volume *v = w->volumes; v < w->volumes + w->nvolumes; v++)
+		if (!strcmp(v->name, name))
+			return plan_name_drained(cl, check_count(cl, v))
+				       ?: check_witness(cl, &w->nodes, v);
+	return 0;
 }

@@ -39,6 +39,8 @@ int balance_fail_count(struct cluster *cl, const struct meta_volume *v, uint32_t
 		       uint32_t possible, uint32_t wanted);
 /* Fails if a replica has no target. */
 int balance_check_placed(const struct balance *b, struct cluster *cl);
+/* Fails unless this volume has all its replicas, and its witness. */
+int balance_check_volume(struct cluster *cl, const struct cluster_view *w, const char *name);
 /* Fails if a volume was left out. */
 int balance_check(const struct balance *b, struct cluster *cl);
 /* A step of a drain that puts two replicas of a shard on one machine, or NULL. */

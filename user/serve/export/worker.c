@@ -11,9 +11,8 @@
 #include "serve/export/private.h"
 #include "serve/export/worker_private.h"
 
-#define PROBE_NS (250 * NS_MS)
-#define TURN_NS	 500000u /* of a client or a disk's thread on this CPU, which does not end polling \
-			  */
+#define PROBE_NS     (250 * NS_MS)
+#define TURN_NS	     (500 * NS_US) /* others may run on this CPU for so long while it polls */
 #define BATCH_ROUNDS 4u
 #define MMAP_BYTES   (128 << 10)
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "engine/coordinator/read/answer.h"
-#include "engine/coordinator/read/trim.h"
 #include "engine/coordinator/state/cipher.h"
 #include "engine/coordinator/state/operation.h"
 
@@ -171,13 +170,34 @@ static void take_lost_base(struct co_op *op, const struct co_fetch *f)
 	}
 }
 
+/* What the n runs do not cover may hold data. */
+static void take_base_of_trim(struct co_op *op, const struct co_run *run, uint32_t n)
+{
+	struct co_op_read *r = &op->read;
+	uint32_t at = r->base_from, end = r->base_to, from = end, to = end;
+
+	for (uint32_t k = 0; k < n && at < end; at += run[k++].blocks) {
+		if (run[k].state == CO_HOLE)
+			continue;
+		if (from < end && at - to >= CO_GAP_BLOCKS)
+			break;
+		from = (uint32_t)min_u64(from, at);
+		to = at + run[k].blocks;
+	}
+	if (!n)
+		return;
+	r->base_from = from;
+	r->base_to = to;
+	r->base_end = at;
+}
+
 static int take_answer(struct co_op *op, const struct co_fetch *f)
 {
 	const struct co_run *run = (const struct co_run *)f->req.buf;
 	uint64_t rest = f->blocks;
 
 	if (op->kind == CO_TRIM || op->kind == CO_ZERO) {
-		co_trim_take_base(op, run, f->req.res ? 0 : complete_runs(op, f));
+		take_base_of_trim(op, run, f->req.res ? 0 : complete_runs(op, f));
 		return 0;
 	}
 	if (f->req.res == -EIO && f->req.kind == CO_READ && op->req->step == REQ_FLATTENS &&

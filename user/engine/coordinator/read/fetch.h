@@ -5,6 +5,8 @@
 
 #include "engine/coordinator/read/inherited.h"
 
+#define CO_GAP_BLOCKS (8 * XBD_REGION_BLOCKS) /* without data: a trim skips so many */
+
 /* NULL = no memory. */
 struct co_fetches *co_fetches_new(const struct co *co, const struct co_base *base);
 void co_fetches_free(struct co_fetches *fs);

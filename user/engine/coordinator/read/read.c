@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/coordinator/read/read.h"
 
-#include <string.h>
-
 #include "base/zero.h"
 #include "engine/coordinator/read/answer.h"
 #include "engine/coordinator/read/cache.h"
 #include "engine/coordinator/read/copy.h"
 #include "engine/coordinator/read/fetch.h"
+#include "engine/coordinator/read/merge.h"
 #include "engine/coordinator/read/pending.h"
 #include "engine/coordinator/read/replies.h"
 #include "engine/coordinator/read/source.h"
-#include "engine/coordinator/state/cipher.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/link.h"
 #include "engine/coordinator/state/operation.h"
@@ -173,44 +171,6 @@ void co_read_start(struct co_op *op)
 	ask_first(op, co_op_all_blocks(op));
 }
 
-/* Bytes from..to - 1 of the write's block `idx` keep their old content. */
-static void merge_block(struct co_op *op, uint32_t idx, uint32_t from, uint32_t to)
-{
-	const uint8_t *old = op->read.scratch + (idx ? XBD_BLOCK_SIZE : 0);
-	uint8_t *block = op->req->buf + (size_t)idx * XBD_BLOCK_SIZE, plain[XBD_BLOCK_SIZE];
-
-	if (!op->req->is_encrypted) {
-		memcpy(block + from, old + from, to - from);
-		return;
-	}
-	co_cipher_run(op, false, idx, block, plain);
-	memcpy(plain + from, old + from, to - from);
-	co_cipher_run(op, true, idx, plain, block);
-}
-
-/* The blocks that a write covers in part are here: it can be sent. */
-static void merge_write(struct co_op *op)
-{
-	struct co_req *req = op->req;
-	uint32_t head = req->offset % XBD_BLOCK_SIZE;
-	uint32_t tail = (head + req->len) % XBD_BLOCK_SIZE;
-
-	XBD_ASSERT(op->kind == CO_WRITE && !op->read.todo);
-	if (head)
-		merge_block(op, 0, 0, head);
-	if (tail)
-		merge_block(op, op->count - 1, tail, XBD_BLOCK_SIZE);
-	co_pending_put_scratch(op);
-	op->read.merged = true;
-	co_write_issue(op);
-	if (op->phase != OP_WRITES)
-		return;
-	if (head)
-		co_cache_add(op, 0);
-	if (tail && (op->count > 1 || !head))
-		co_cache_add(op, op->count - 1);
-}
-
 /* All that a replica was asked for is here. */
 static void use_blocks(struct co_op *op)
 {
@@ -229,7 +189,7 @@ static void use_blocks(struct co_op *op)
 		co_copy_blocks(op);
 	} else if (op->phase == OP_LOOKS) {
 		co_pending_remove(op);
-		merge_write(op);
+		co_merge_write(op);
 	} else {
 		co_pending_finish(op, 0);
 	}

@@ -14,8 +14,6 @@
 #include "engine/coordinator/write/inflight.h"
 #include "engine/coordinator/write/write.h"
 
-#define GAP_BLOCKS (8 * XBD_REGION_BLOCKS) /* without data: worth another round trip */
-
 static uint32_t first_region(const struct co_op *op)
 {
 	return op->block / XBD_REGION_BLOCKS;
@@ -39,27 +37,6 @@ static bool is_known(const struct co_op *op)
 	return co_content_is_known(op->sh, first_region(op), end_region(op));
 }
 
-/* What the answer does not cover may hold data. */
-void co_trim_take_base(struct co_op *op, const struct co_run *run, uint32_t n)
-{
-	struct co_op_read *r = &op->read;
-	uint32_t at = r->base_from, end = r->base_to, from = end, to = end;
-
-	for (uint32_t k = 0; k < n && at < end; at += run[k++].blocks) {
-		if (run[k].state == CO_HOLE)
-			continue;
-		if (from < end && at - to >= GAP_BLOCKS)
-			break;
-		from = (uint32_t)min_u64(from, at);
-		to = at + run[k].blocks;
-	}
-	if (!n)
-		return;
-	r->base_from = from;
-	r->base_to = to;
-	r->base_end = at;
-}
-
 /* The first block from `at` on that may have data, here or in the base; `end` if there is none. */
 static uint32_t find_data(const struct co_op *op, uint32_t at, uint32_t end)
 {
@@ -80,7 +57,7 @@ static bool narrow(struct co_op *op)
 	uint32_t limit = (uint32_t)clamp_u64(op->read.base_end ?: end, op->block, end);
 	uint32_t first = find_data(op, op->block, limit), next = first, to = first;
 
-	while (next < limit && next - to < GAP_BLOCKS) {
+	while (next < limit && next - to < CO_GAP_BLOCKS) {
 		to = (uint32_t)min_u64(limit, next + XBD_REGION_BLOCKS - next % XBD_REGION_BLOCKS);
 		next = find_data(op, to, limit);
 	}

@@ -17,8 +17,6 @@
  * blocks than before. True = it has ended, or waits until a store has said where data is.
  */
 bool co_trim_start(struct co_op *op);
-/* The base has answered with n runs; 0 = it has failed. */
-void co_trim_take_base(struct co_op *op, const struct co_run *run, uint32_t n);
 /* False = it is no answer to a question of this part. */
 bool co_trim_receive_regions(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 /* Those that wait start over in the next epoch. */

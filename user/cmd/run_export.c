@@ -127,6 +127,7 @@ static int export_volume(struct cli *c, struct service_own_config *cfg)
 	pin->prepare = prepare_plan;
 	pin->before_opening = s.lost ? declare_lost : NULL;
 	err = service_run_own(cfg);
+	pin->ctx = NULL;
 	if (err == -EIDRM || s.is_gone)
 		return getenv("NOTIFY_SOCKET") ? EXIT_DELETED : CMD_OK;
 	return err && err != -EMEDIUMTYPE ? CMD_FAILED : CMD_OK;

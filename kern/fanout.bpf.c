@@ -12,6 +12,10 @@
  * they pass when they come by here. Packet marks are not used for this, since other programs on the
  * host may use all bits of them.
  *
+ * A write that is also for a replica on this host is sent to that one, so that it depends on no
+ * link. On the loopback interface, a copy stays, and the packet itself leaves for the other
+ * replicas: the owner finds a full link by the packets that its socket has in the queue.
+ *
  * bpf_fib_lookup() could tell the headers without learning, but works only on interfaces that
  * forward IP packets. An exporting host is no router, and xbd does not ask for such a setting.
  */
@@ -19,11 +23,13 @@
 #include "hop.h"
 
 #define TCX_NEXT (-1)
+#define LOOPBACK 1 /* its index, in every network namespace */
 
 /* Cookies of the sockets whose packets are looked at; filled in by the loader. */
 const volatile __u64 our_socket;
 volatile __u64 more_sockets[XBD_SOCKETS_MAX - 1];
 volatile bool has_other_interfaces; /* the program is attached to several */
+volatile bool has_local;	    /* a replica is on this host */
 
 /* A copy has no socket: its cookie is 0. */
 static __always_inline bool is_ours(__u64 cookie)
@@ -87,7 +93,7 @@ static __always_inline int send_copies(struct __sk_buff *skb, struct destination
 			h->ver2 >> i & 1 ? bpf_map_lookup_elem(&hops, &p->to[i]) : NULL;
 
 		if (hop && hop->ifindex && hop->ifindex != skb->ifindex &&
-		    readdress(skb, s, &p->to[i], hop))
+		    !(has_local && hop->ifindex == LOOPBACK) && readdress(skb, s, &p->to[i], hop))
 			send_copy(skb, hop->ifindex);
 	}
 	for (__u32 i = 0; i < XBD_REPLICAS_MAX; i++) {
@@ -112,14 +118,43 @@ static __always_inline int send_copies(struct __sk_buff *skb, struct destination
 	return XBD_FANOUT_SENT;
 }
 
+/* On the loopback interface. Returns the interface for the packet itself; 0 = all are local. */
+static __always_inline __u32 leave_host(struct __sk_buff *skb, struct destination *s,
+					const struct xbd_hdr *h)
+{
+	const struct xbd_place *p = find_place(h->shard);
+	const struct xbd_endpoint *to = NULL;
+	const struct xbd_hop *remote = NULL;
+
+	if (!p)
+		return 0;
+	for (__u32 i = 0; i < XBD_REPLICAS_MAX && !remote; i++) {
+		const struct xbd_hop *hop =
+			h->ver2 >> i & 1 ? bpf_map_lookup_elem(&hops, &p->to[i]) : NULL;
+
+		if (hop && hop->ifindex > LOOPBACK) {
+			remote = hop;
+			to = &p->to[i];
+		}
+	}
+	if (!remote)
+		return 0;
+	send_copy(skb, LOOPBACK);
+	return readdress(skb, s, to, remote) ? remote->ifindex : 0;
+}
+
 SEC("tc")
 int xbd_fan_out(struct __sk_buff *skb)
 {
 	struct xbd_hdr h;
 	struct destination s;
+	__u32 ifindex;
 
 	if (!is_ours(bpf_get_socket_cookie(skb)) || !find_destination(skb, &s, &h))
 		return TCX_NEXT;
+	if (h.type == XBD_T_WRITE && h.ver2 && has_local && skb->ifindex == LOOPBACK &&
+	    (ifindex = leave_host(skb, &s, &h)))
+		return (int)bpf_redirect(ifindex, 0);
 	if (h.type == XBD_T_WRITE && h.ver2)
 		count_result(send_copies(skb, &s, &h));
 	else if (h.type != XBD_T_PING && h.type != XBD_T_INFO) /* probes take other paths too */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "sys/net/send.h"
 
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "base/probe.h"
@@ -94,17 +96,33 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned listed,
 		udp_send(n->udp, to, left, &own, &n->kr, frag_len);
 }
 
-/* Peers on this host get a message of their own: it takes longer fragments, and another batch. */
+/* One send for the local replica too. AF_XDP is cheaper for the others. Returns those left. */
+static unsigned share_with_local(struct net *n, uint32_t *peers, unsigned count,
+				 const struct xbd_send *s)
+{
+	struct xbd_send own = *s;
+
+	if (s->type != XBD_T_WRITE || (n->uses_xdp && suits_xdp(n, s)))
+		return count;
+	for (unsigned i = 0; i < count; i++)
+		if (peers[i] < n->peers.count)
+			n->peers.peer[peers[i]].flow.socket_next = false;
+	return offload_send(n, peers, count, &own);
+}
+
+/* Else peers on this host get their own message: it takes longer fragments, and another batch. */
 static void send_by_locality(struct net *n, const uint32_t *all, unsigned listed,
 			     const struct xbd_send *s)
 {
-	uint32_t peers[2][PEERS_PER_SEND] = {0};
+	uint32_t peers[2][PEERS_PER_SEND] = {0}, left[PEERS_PER_SEND];
 	unsigned count[2] = {0};
 
+	memcpy(left, all, listed * sizeof(*all));
+	listed = share_with_local(n, left, listed, s);
 	for (unsigned i = 0; i < listed; i++) {
-		bool is_local = all[i] < n->peers.count && n->peers.peer[all[i]].is_local;
+		bool is_local = left[i] < n->peers.count && n->peers.peer[left[i]].is_local;
 
-		peers[is_local][count[is_local]++] = all[i];
+		peers[is_local][count[is_local]++] = left[i];
 	}
 	for (unsigned i = 0; i < 2; i++)
 		if (count[i])

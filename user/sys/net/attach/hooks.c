@@ -43,6 +43,22 @@ int hooks_follow(struct hooks *h, const struct offload_config *cfg, struct reaso
 	return err;
 }
 
+void hooks_follow_loopback(struct hooks *h, const struct offload_config *cfg)
+{
+	const struct sockaddr_in any = {.sin_family = AF_INET,
+					.sin_addr = {htonl(INADDR_LOOPBACK)}};
+	struct offload_config lo = *cfg;
+	struct reason why;
+
+	if (!cfg->has_local)
+		return;
+	lo.ifaces.n = !h->n && !iface_find(lo.ifaces.at, NULL, (const struct sockaddr *)&any);
+	if (ifaces_have(&cfg->ifaces, h->n ? h->at[0].ifindex : lo.ifaces.at[0].index))
+		hooks_close(h);
+	else
+		(void)hooks_follow(h, &lo, &why);
+}
+
 void hooks_close(struct hooks *h)
 {
 	while (h->n)

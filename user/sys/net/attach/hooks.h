@@ -20,6 +20,9 @@ struct hooks {
  * is not attached again to the same interface. 0, or the last error with its `why`.
  */
 int hooks_follow(struct hooks *h, const struct offload_config *cfg, struct reason *why);
+/* The same for the loopback interface, if a node is on this host and cfg lacks that. Best effort.
+ */
+void hooks_follow_loopback(struct hooks *h, const struct offload_config *cfg);
 void hooks_close(struct hooks *h);
 bool hooks_are_active(const struct hooks *h);
 /* False if no tcx program runs before this one; else `text` names the first, and its interface. */

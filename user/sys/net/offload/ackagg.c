@@ -60,18 +60,9 @@ static int load_program(struct ackagg *f, const struct offload_config *cfg)
 /* Best effort: the process records the ACKs that bypass the program, at the cost of a wake-up. */
 static void follow_loopback(struct ackagg *f, const struct offload_config *cfg)
 {
-	const struct sockaddr_in any = {.sin_family = AF_INET,
-					.sin_addr = {htonl(INADDR_LOOPBACK)}};
-	struct offload_config lo = *cfg;
-	struct reason why;
-
-	if (!cfg->has_local)
-		return;
-	lo.ifaces.n =
-		!f->loopback.n && !iface_find(lo.ifaces.at, NULL, (const struct sockaddr *)&any);
 	f->loopback.hook = EXPORTS_ACKS;
 	f->loopback.prog = bpf_program__fd(f->skel->progs.xbd_fold_tc);
-	(void)hooks_follow(&f->loopback, &lo, &why);
+	hooks_follow_loopback(&f->loopback, cfg);
 }
 
 static int attach_program(struct ackagg *f, const struct offload_config *cfg, bool native,

@@ -40,7 +40,7 @@ struct way {
 
 struct fanout {
 	struct fanout_bpf *skel;
-	struct hooks hooks;
+	struct hooks hooks, loopback;
 	struct row *rows; /* by shard */
 	int table;	  /* the program's copy of them; -1 = none yet */
 	uint32_t nrows, rows_max;
@@ -82,9 +82,11 @@ int fanout_follow(struct fanout *f, const struct offload_config *cfg, struct rea
 {
 	int err;
 
-	f->hooks.hook = EXPORTS_WRITES;
-	f->hooks.prog = bpf_program__fd(f->skel->progs.xbd_fan_out);
+	f->hooks.hook = f->loopback.hook = EXPORTS_WRITES;
+	f->hooks.prog = f->loopback.prog = bpf_program__fd(f->skel->progs.xbd_fan_out);
+	hooks_follow_loopback(&f->loopback, cfg);
 	err = hooks_follow(&f->hooks, cfg, why);
+	f->skel->bss->has_local = cfg->has_local;
 	for (unsigned i = 0; i < XBD_SOCKETS_MAX - 1; i++)
 		f->skel->bss->more_sockets[i] = cfg->more_sockets[i];
 	f->skel->bss->has_other_interfaces = f->hooks.n > 1;
@@ -105,6 +107,7 @@ void fanout_close(struct fanout *f)
 	if (!f)
 		return;
 	hooks_close(&f->hooks);
+	hooks_close(&f->loopback);
 	fanout_bpf__destroy(f->skel);
 	if (f->table >= 0)
 		close(f->table);
@@ -240,6 +243,7 @@ struct fanout_plan fanout_plan(struct fanout *f, const struct peers *peers, uint
 {
 	struct fanout_plan plan = {0};
 	const struct row *row = &f->rows[shard];
+	unsigned locals = 0, remotes = 0;
 
 	XBD_ASSERT(shard < XBD_SHARDS_MAX && count <= FANOUT_PEERS_MAX);
 	if (!row->is_set)
@@ -249,12 +253,19 @@ struct fanout_plan fanout_plan(struct fanout *f, const struct peers *peers, uint
 			if (row->peer[k] != to[i] || !is_path_known(f, peers, to[i], now_ns) ||
 			    !breaker_allows(&f->way[to[i]].breaker, now_ns))
 				continue;
+			if (plan.slots &&
+			    peer_key_is_ipv4(&peers->peer[to[i]].key) !=
+				    peer_key_is_ipv4(&peers->peer[to[plan.first]].key))
+				continue;
 			plan.slots |= 1u << k;
 			plan.together |= 1u << i;
-			plan.first = i;
+			if (!locals)
+				plan.first = i;
+			locals += peers->peer[to[i]].is_local;
+			remotes += !peers->peer[to[i]].is_local;
 			plan.group = add_to_group(plan.group, to[i]);
 		}
-	if (!(plan.slots & (plan.slots - 1)))
+	if (locals + remotes < 2 || (remotes && locals > 1))
 		plan.slots = 0;
 	for (unsigned i = 0; i < count && plan.slots; i++)
 		if (plan.together >> i & 1)

@@ -126,7 +126,7 @@ static unsigned send_shared(struct net *n, const struct fanout_plan *plan, uint3
 	frag_len = frag_len_for(&n->frag, to, k);
 	udp_send_shared(n->udp, to[0], plan->group, &all, &n->kr, frag_len);
 	packets = (uint64_t)s->count * xbd_frags_per_block(frag_len);
-	n->shared_packets += packets;
+	n->shared_packets += to[0]->is_local ? 0 : packets;
 	n->cloned_packets += packets * (k - 1);
 	return left;
 }

@@ -22,7 +22,7 @@ struct creq {
 	uint64_t inv, since;
 	uint32_t block, n, from, to;
 	bool busy, answered;
-	uint8_t *mem;
+	uint8_t *mem; /* the request's buffer, and then the blocks that were delivered */
 };
 
 struct clients {
@@ -44,7 +44,7 @@ void clients_init(struct sim *s)
 		c = s->clients = calloc(1, sizeof(*c));
 		XBD_ASSERT(c);
 		for (unsigned i = 0; i < POOL; i++) {
-			c->req[i].mem = aligned_alloc(PAGE, CO_CHUNK);
+			c->req[i].mem = aligned_alloc(PAGE, 2 * (size_t)CO_CHUNK);
 			XBD_ASSERT(c->req[i].mem);
 		}
 	}
@@ -174,6 +174,14 @@ static bool is_lost(const struct creq *q)
 	       !q->sim->destroyed.is_overwritten;
 }
 
+static void on_delivery(struct co_req *r, uint32_t idx, const uint8_t *block)
+{
+	struct creq *q = (struct creq *)r;
+
+	XBD_ASSERT(q->busy && !q->answered && idx < q->n);
+	memcpy(q->mem + CO_CHUNK + (size_t)idx * PAGE, block, PAGE);
+}
+
 static void on_done(struct co_req *r)
 {
 	struct creq *q = (struct creq *)r;
@@ -184,6 +192,9 @@ static void on_done(struct co_req *r)
 	if (q->answered || !q->busy)
 		sim_fail(s, "co %u: a request was answered twice", q->host->inst);
 	q->answered = true;
+	for (size_t i = 0; i < q->n && i < CO_CHUNK / PAGE; i++)
+		if (r->delivered >> i & 1)
+			memcpy(q->mem + i * PAGE, q->mem + CO_CHUNK + i * PAGE, PAGE);
 	TRACE(s, "co %u answers %s %u+%u res %d", q->host->inst, kind_names[r->kind], q->block,
 	      q->n, r->res);
 	note_latency(s, q);
@@ -222,6 +233,8 @@ static void submit(struct host *h, struct creq *q, uint8_t kind)
 	q->r.offset = base + c->edge[q->from];
 	q->r.len = kind == CO_FLUSH ? 0 : (q->n - 1) * PAGE + c->edge[q->to] - c->edge[q->from];
 	q->r.buf = kind == CO_READ || kind == CO_WRITE || kind == CO_MAP ? q->mem : NULL;
+	if (kind == CO_READ && q->block % 3 && !((q->r.offset | q->r.len) % PAGE))
+		q->r.deliver = on_delivery;
 	if (kind == CO_FLUSH)
 		q->r.offset = 0;
 	q->host = h;

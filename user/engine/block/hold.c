@@ -50,6 +50,7 @@ bool blk_hold_if_fenced(struct blk_part *part)
 	b->holds = true;
 	part->req.res = 0;
 	part->req.step = 0;
+	part->req.delivered = 0;
 	blk_dispatch(part);
 	blk_hold(b);
 	return true;

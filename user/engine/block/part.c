@@ -120,6 +120,29 @@ static void record_outcome(struct blk_part *part)
 	ch->outstanding--;
 }
 
+/* The memory of a client that has left may be unmapped. */
+static void deliver_block(struct co_req *r, uint32_t idx, const uint8_t *block)
+{
+	struct blk_part *part = container_of(r, struct blk_part, req);
+	struct blk_iov_cursor at = *(struct blk_iov_cursor *)part->scratch;
+
+	if (part->request->cancelled)
+		return;
+	move_data(&at, part->data, (size_t)idx * XBD_BLOCK_SIZE, SKIP);
+	move_data(&at, (uint8_t *)block, XBD_BLOCK_SIZE, TO_CLIENT);
+}
+
+static void deliver_rest(struct blk_part *part)
+{
+	struct blk_iov_cursor *at = (struct blk_iov_cursor *)part->scratch;
+
+	if (!part->req.delivered)
+		move_data(at, part->data, part->len, TO_CLIENT);
+	for (uint32_t i = 0; part->req.delivered && i < part->len / XBD_BLOCK_SIZE; i++)
+		move_data(at, part->data + (size_t)i * XBD_BLOCK_SIZE, XBD_BLOCK_SIZE,
+			  part->req.delivered >> i & 1 ? SKIP : TO_CLIENT);
+}
+
 static void handle_completion(struct co_req *r)
 {
 	struct blk_part *part = container_of(r, struct blk_part, req);
@@ -141,7 +164,7 @@ static void handle_completion(struct co_req *r)
 		return;
 	}
 	if (is_read && !r->res && r->buf == part->buffer)
-		move_data((struct blk_iov_cursor *)part->scratch, part->data, part->len, TO_CLIENT);
+		deliver_rest(part);
 	blk_part_put(part);
 	if (!req->outstanding && req->next == req->end && !list_is_linked(&req->link))
 		blk_complete(req);
@@ -238,6 +261,8 @@ static struct blk_part *next_data_part(struct blk_request *req)
 		return part;
 	if (direct)
 		part->req.buf = part->data = direct;
+	else if (req->op == BLK_READ && !((req->next | len) & BLK_BLOCK_MASK))
+		part->req.deliver = deliver_block;
 	*(struct blk_iov_cursor *)part->scratch = req->data;
 	move_data(&req->data, part->data, len, req->op == BLK_WRITE ? FROM_CLIENT : SKIP);
 	return part;

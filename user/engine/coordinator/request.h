@@ -62,6 +62,9 @@ struct co_req {
 	int res; /* out: 0 or negative error: -EIO, -XBD_EFENCED, -ENOSPC, -EINVAL, -ENOKEY */
 	void (*done)(struct co_req *req);
 	void (*release)(struct co_req *req); /* refs reached 0 */
+	/* Optional, for a READ of whole blocks: takes checked block `idx` in place of `buf`. */
+	void (*deliver)(struct co_req *req, uint32_t idx, const uint8_t *block);
+	uint32_t delivered; /* out: bit i = block i was delivered, and is not in `buf` */
 	void *owner;
 	uint64_t cookie;
 

@@ -161,6 +161,20 @@ static void list_extents(struct memory *m, const struct co_req *req)
 		run[n].blocks = 0;
 }
 
+/* As direct reads do, which leave other bytes in the buffer. */
+static void deliver_some(struct co_req *req)
+{
+	for (uint32_t i = 0; req->deliver && i < req->len / XBD_BLOCK_SIZE; i++) {
+		uint8_t *block = req->buf + (size_t)i * XBD_BLOCK_SIZE;
+
+		if (!((req->offset / XBD_BLOCK_SIZE + i) % 3))
+			continue;
+		req->deliver(req, i, block);
+		req->delivered |= 1u << i;
+		memset(block, 0xdd, XBD_BLOCK_SIZE);
+	}
+}
+
 static void execute_request(struct memory *m, struct co_req *req)
 {
 	uint8_t *data = m->data + req->offset;
@@ -169,6 +183,7 @@ static void execute_request(struct memory *m, struct co_req *req)
 	switch ((enum co_kind)req->kind) {
 	case CO_READ:
 		memcpy(buf, data, req->len);
+		deliver_some(req);
 		break;
 	case CO_WRITE:
 		memcpy(data, buf, req->len);

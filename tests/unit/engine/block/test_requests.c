@@ -74,6 +74,20 @@ static void aligned_reads_need_no_copy(void **state)
 	}
 }
 
+static void a_cancelled_read_leaves_the_memory_alone(void **state)
+{
+	struct iovec iov = {data, CO_CHUNK};
+	struct null_request r = {{.op = BLK_READ, .len = CO_CHUNK, .iov = &iov}};
+
+	memset(data, 7, CO_CHUNK);
+	memset(model, 7, CO_CHUNK);
+	assert_int_equal(null_submit(&a, &r), 0);
+	assert_non_null(memory.queue[0]->deliver);
+	blk_cancel(&r.req);
+	settle();
+	assert_memory_equal(data, model, CO_CHUNK);
+}
+
 static void zeroing_that_keeps_the_space_marks_its_whole_blocks(void **state)
 {
 	struct null_request r = {
@@ -204,6 +218,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		TEST(requests_of_any_shape_match_a_model),
 		TEST(aligned_reads_need_no_copy),
+		TEST(a_cancelled_read_leaves_the_memory_alone),
 		TEST(zeroing_that_keeps_the_space_marks_its_whole_blocks),
 		TEST(invalid_requests_are_refused),
 		TEST(a_channel_keeps_its_size_until_it_is_resized),

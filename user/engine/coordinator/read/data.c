@@ -99,27 +99,41 @@ static enum co_read_answer take_piece(struct co_op *op, const struct xbd_msg *m,
 	return take_block(op, idx, block, p->ver2);
 }
 
+static uint32_t copy_direct(struct co_op *op, const struct xbd_send *data, uint32_t i, uint32_t idx)
+{
+	const uint8_t *from = (const uint8_t *)data->body + (size_t)i * XBD_BLOCK_SIZE;
+	const uint8_t *const thirds[] = {from, from + XBD_FRAG_THIRD,
+					 from + XBD_BLOCK_SIZE - XBD_FRAG_THIRD};
+
+	frag_set_forget(&op->read.arrived, idx);
+	return crc32c_copy_block(data->shard, data->block + i, data->vers[i],
+				 co_answer_place(op, idx), thirds);
+}
+
+/* The client may change its memory, so a block is checked before it is delivered. */
 bool co_answer_take_direct(struct co_op *op, const struct xbd_send *data)
 {
 	const uint32_t first = data->block - op->block;
+	const bool delivers = op->req->deliver && !co_cipher_applies(op);
 
 	XBD_ASSERT(data->block >= op->block && first + data->count <= op->count);
 	FOR_BITS (idx, bit_range(first, data->count) & op->read.todo) {
 		const uint32_t i = idx - first;
 		const uint8_t *from = (const uint8_t *)data->body + (size_t)i * XBD_BLOCK_SIZE;
-		const uint8_t *const thirds[] = {from, from + XBD_FRAG_THIRD,
-						 from + XBD_BLOCK_SIZE - XBD_FRAG_THIRD};
-		uint8_t *block = co_answer_place(op, idx);
-		uint32_t crc = crc32c_copy_block(data->shard, data->block + i, data->vers[i], block,
-						 thirds);
+		const uint32_t crc =
+			delivers ? crc32c_block(data->shard, data->block + i, data->vers[i], from)
+				 : copy_direct(op, data, i, idx);
 
-		frag_set_forget(&op->read.arrived, idx);
 		if (GUARD(DIRECT_CHECKSUM, crc != data->crc[i])) {
 			op->sh->co->n.bad_direct_reads++;
 			return false;
 		}
-		if (take_block(op, idx, block, data->vers[i]) != READ_TAKEN)
+		if (take_block(op, idx, co_answer_place(op, idx), data->vers[i]) != READ_TAKEN)
 			return false;
+		if (delivers && !(op->read.inherited >> idx & 1)) {
+			op->req->deliver(op->req, idx, from);
+			op->req->delivered |= 1u << idx;
+		}
 	}
 	return true;
 }

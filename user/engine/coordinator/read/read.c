@@ -129,7 +129,7 @@ static void ask_first(struct co_op *op, uint32_t todo)
 {
 	op->read.inherited = may_skip_replica(op) ? co_inherited_find_known(op, todo) : 0;
 	op->read.todo = todo & ~op->read.inherited;
-	op->read.to_copy = op->read.held = op->read.in_place = 0;
+	op->read.to_copy = op->read.held = op->read.in_place = op->req->delivered = 0;
 	op->read.tried = op->read.bad = op->read.ever_bad = 0;
 	op->read.attempt.tries = op->read.attempt.timeouts = 0;
 	op->read.request_number = 0;

@@ -223,17 +223,37 @@ static bool append_to_last(struct udp_tx *tx, const struct udp_lane *lane,
 	return true;
 }
 
+/* A large write first fills the last send of the one before. Returns what is left of it. */
+static struct bundle fill_last(struct udp_tx *tx, const struct udp_lane *lane,
+			       const struct peer *const *to, struct bundle b)
+{
+	const unsigned per = packets_per_send(tx, &b);
+	const unsigned has = lane->end ? udp_count_packets(&tx->msg[lane->end - 1].msg_hdr) : per;
+	struct bundle head = b;
+
+	if (b.n <= per || has >= per)
+		return b;
+	head.n = per - has;
+	if (append_to_last(tx, lane, to, 1, &head)) {
+		b.iov += (size_t)head.n * b.step;
+		b.n -= head.n;
+	}
+	return b;
+}
+
 static void queue_bundle(struct udp *u, struct udp_lane *lane, const struct peer *const *to,
 			 unsigned count, const struct bundle *b)
 {
 	unsigned per = packets_per_send(&u->tx, b);
+	struct bundle rest;
 
 	if (append_to_last(&u->tx, lane, to, count, b))
 		return;
-	lane->last = *b;
+	rest = count == 1 ? fill_last(&u->tx, lane, to, *b) : *b;
+	lane->last = rest;
 	for (unsigned i = 0; i < count; i++)
-		for (unsigned at = 0; at < b->n; at += per)
-			queue_packets(u, to[i], b, at, min_u64(b->n - at, per));
+		for (unsigned at = 0; at < rest.n; at += per)
+			queue_packets(u, to[i], &rest, at, min_u64(rest.n - at, per));
 	lane->end = u->tx.nmsgs;
 }
 

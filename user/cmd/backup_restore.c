@@ -6,6 +6,7 @@
 #include "control/query/service.h"
 #include "control/query/unlock.h"
 #include "ops/backup/choice.h"
+#include "ops/volume/encryption.h"
 
 struct target {
 	struct restore restore;
@@ -210,6 +211,8 @@ static void explain_key(struct cluster *cl, const struct restore *r)
 	int err = cluster_get_volume(cl, r->request.name, &v) ?: encryption_unlock(cl, &v, &key);
 
 	volume_key_wipe(&key);
+	if (!err && v.encrypted && volume_keep_key(cl, v.name))
+		cli_note("%s", cl->why);
 	while (!backup_find_file(newest, &r->file->uuid))
 		newest--;
 	if (err && !r->file->is_encrypted)

@@ -20,7 +20,7 @@
 		     "space is allocated on write")
 #define OPT_VOLUME_KEY                                                                             \
 	SETTING("volume-key", "FILE", "export.volume_key",                                         \
-		"key of the encrypted volume; default: /etc/xbd/volume-keys/VOLUME")
+		"key of the encrypted volume; default: any in /etc/xbd/volume-keys")
 #define OPT_VOLUME_KEY_COMMAND                                                                     \
 	SETTING("volume-key-command", "COMMAND", "export.volume_key_command",                      \
 		"shell command that prints this key")

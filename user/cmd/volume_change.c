@@ -199,6 +199,8 @@ int cmd_volume_rename(struct cli *c)
 						   cmd_opt(&c->line, "force"))))
 		return CMD_FAILED;
 	unit_disable_volume(old, name);
+	if (volume_keep_key(&c->cluster, name))
+		cli_note("on this host, %s", c->cluster.why);
 	(void)service_offers(&c->cluster, name); /* the next command may use its socket */
 	cli_print(c, "volume %s: renamed to %s\n", old, name);
 	return cli_pack(c, "{s:s, s:s}", "name", name, "old_name", old);

@@ -12,6 +12,7 @@
 #include "ops/node/node.h"
 #include "ops/volume/change.h"
 #include "ops/volume/clone.h"
+#include "ops/volume/encryption.h"
 #include "engine/placement/placement.h"
 
 int create_check_size(struct cli *c)
@@ -111,9 +112,6 @@ static int print_volume(struct cli *c, const struct meta_volume *v, const char *
 	if (!parent)
 		printf("%u shard%s, ", v->nshards, PLURAL(v->nshards));
 	printf("UUID %s\n", UUID_TEXT(&v->uuid));
-	if (parent && v->encrypted)
-		cli_note("volume %s opens with the current keys of volume %s: install one for it",
-			 v->name, parent);
 	return CMD_OK;
 }
 
@@ -128,6 +126,9 @@ static int finish_creation(struct cli *c, int res, const struct meta_volume *v, 
 		return fail_creation(c, res);
 	if ((!res || c->line.json) && print_volume(c, v, parent))
 		return CMD_FAILED;
+	if (parent && v->encrypted && volume_keep_key(&c->cluster, v->name))
+		cli_note("volume %s opens with the current keys of volume %s; on this host, %s",
+			 v->name, parent, c->cluster.why);
 	if (cmd_opt(&c->line, "export")) {
 		if (cli_result(c, unit_start(&c->cluster, "start", "xbd-export", v->name)))
 			return CMD_FAILED;

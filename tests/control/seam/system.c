@@ -29,6 +29,7 @@
 #include "sys/io/foreign.h"
 #include "sys/io/lock.h"
 #include "sys/io/log.h"
+#include "sys/keys/key_folder.h"
 #include "sys/keys/keys.h"
 #include "volume/private.h"
 #include "sys/keys/seal.h"
@@ -215,6 +216,17 @@ REPLACE(int, wrapping_key_load, struct wrapping_key *key, const struct key_sourc
 	}
 	*key = (struct wrapping_key){.len = 32};
 	snprintf((char *)key->b, key->len, "%s", source->command ?: "");
+	return 0;
+}
+
+REPLACE(bool, key_folder_lacks, const struct key_source *source)
+{
+	return false;
+}
+
+REPLACE(int, key_folder_keep, struct wrapping_key *key, const struct key_source *source, char *why,
+	size_t why_size)
+{
 	return 0;
 }
 

@@ -16,6 +16,7 @@
 #include "ops/volume/promise.h"
 #include "ops/volume/shards.h"
 #include "ops/volume/witness.h"
+#include "sys/keys/key_folder.h"
 
 static int put_volume(struct op *op, bool ends_intent)
 {
@@ -283,23 +284,41 @@ static int check_name(struct op *op, const struct volume_request *r)
 	return 0;
 }
 
-/* A key file for a plain volume would keep it from being exported. */
+/* A missing key stays empty. One for a plain volume would keep that from being exported. */
 static int load_key(struct cluster *cl, const struct meta_volume *v, struct wrapping_key *key)
 {
 	const struct key_source source = encryption_key_source(cl, v);
 
+	key->len = 0;
+	if (v->encrypted && key_folder_lacks(&source))
+		return 0;
 	if (v->encrypted)
 		return wrapping_key_load(key, &source, cl->why, sizeof(cl->why));
 	if (wrapping_key_has_file(&source))
 		return cluster_fail(cl, -EINVAL,
-				    "volume %s has a key in %s: add --encrypt, or remove the key",
+				    "volume %s has a key in %s: add --encrypt, or rename that "
+				    "file, which another volume may need",
 				    v->name, source.path);
 	return 0;
 }
 
-static int store_key(struct op *op, const struct wrapping_key *key)
+/* Only now, so that a refused command leaves no file. */
+static int make_key(struct op *op, struct wrapping_key *key)
 {
-	int err = encryption_init(&op->owner, &op->v, key);
+	const struct key_source source = encryption_key_source(op->cl, &op->v);
+	const int err = key_folder_generate(key, &source, op->cl->why, sizeof(op->cl->why));
+
+	if (!err)
+		cluster_note(op->cl,
+			     "created the key %s: copy it to the other hosts, and to a safe place "
+			     "outside the cluster; without it, the data is lost",
+			     key->origin);
+	return err;
+}
+
+static int store_key(struct op *op, struct wrapping_key *key)
+{
+	int err = (key->len ? 0 : make_key(op, key)) ?: encryption_init(&op->owner, &op->v, key);
 
 	op->cl->has_changed = true;
 	if (!err)
@@ -320,8 +339,11 @@ static int create_once(struct op *op, const struct volume_request *r)
 	err = err ?: create_register_nodes(op, r) ?: op_lock(op, CLAIM_EDIT);
 	if (!err)
 		err = exists ? intent_check_none(op, INTENT_DELETE) : create_locked(op, r);
-	if (!err && op->v.encrypted && !r->for_stream && (!exists || lacks_keys(op)))
-		err = store_key(op, &key);
+	if (!err && op->v.encrypted && !r->for_stream && (!exists || lacks_keys(op))) {
+		if (exists && !key.len) /* a false key would have the name of the real one */
+			err = encryption_check_quorum(op->cl, &op->nodes, &op->v);
+		err = err ?: store_key(op, &key);
+	}
 	wrapping_key_wipe(&key);
 	op_unlock(op);
 	op->cl->has_changed |= !err && !exists;

@@ -3,6 +3,7 @@
 
 #include "base/guard.h"
 #include "ops/op.h"
+#include "sys/keys/key_folder.h"
 
 /* The owner accepts only the direct successor of what the book holds. */
 static int store_keys(struct owner *r, const struct meta_volume *v, struct xbd_book_keys *keys)
@@ -74,6 +75,14 @@ static int check_encrypted(struct op *op)
 	return cluster_fail(op->cl, -EINVAL, "volume %s is not encrypted", op->v.name);
 }
 
+/* The command may be a repetition, for which that key no longer fits. */
+static int load_old_key(struct op *op, struct wrapping_key *old)
+{
+	const int err = encryption_find_key(op->cl, &op->nodes, &op->v, old);
+
+	return err == -EKEYREJECTED ? 0 : err;
+}
+
 /* A key command may take longer than a lock lasts, so the keys are loaded first. */
 int volume_rekey(struct cluster *cl, const char *name, const char *path, const char *command,
 		 bool keep_old)
@@ -81,11 +90,10 @@ int volume_rekey(struct cluster *cl, const char *name, const char *path, const c
 	struct wrapping_key old, new;
 	struct op op;
 	int res = op_begin(&op, cl, name, OP_NODES | OP_CURRENT);
-	const struct key_source from = encryption_key_source(cl, &op.v);
 	const struct key_source to = {path, command, name, op.v.uuid};
 
 	res = res ?: check_encrypted(&op);
-	res = res ?: wrapping_key_load(&old, &from, cl->why, sizeof(cl->why));
+	res = res ?: load_old_key(&op, &old);
 	res = res ?: wrapping_key_load(&new, &to, cl->why, sizeof(cl->why));
 	res = res ?: op_lock(&op, CLAIM_EDIT);
 	res = res ?: replace_key(&op.owner, &op.v, &old, &new, keep_old);
@@ -101,4 +109,28 @@ int volume_prune_keys(struct cluster *cl, const char *name)
 
 	err = err ?: owner_change(&op.owner, &op.v, "prune-keys", json_object(), NULL);
 	return op_end(&op, err);
+}
+
+static int keep_key(struct op *op, const struct key_source *source)
+{
+	struct cluster *cl = op->cl;
+	struct wrapping_key by;
+	int res = encryption_find_key(cl, &op->nodes, &op->v, &by)
+			  ?: key_folder_keep(&by, source, cl->why, sizeof(cl->why));
+
+	wrapping_key_wipe(&by);
+	if (res > 0)
+		cluster_note(cl, "the key of volume %s is now also in %s", op->v.name, by.origin);
+	return res < 0 ? res : 0;
+}
+
+int volume_keep_key(struct cluster *cl, const char *name)
+{
+	struct op op;
+	const int err = op_begin(&op, cl, name, 0);
+	const struct key_source source = encryption_key_source(cl, &op.v);
+
+	if (err || !op.v.encrypted || !wrapping_key_is_in_directory(&source))
+		return op_end(&op, err);
+	return op_end(&op, keep_key(&op, &source));
 }

@@ -16,5 +16,10 @@ int volume_rekey(struct cluster *cl, const char *name, const char *path, const c
 		 bool keep_old);
 /* Removes the keys that came with streams, except for those of the last stream. */
 int volume_prune_keys(struct cluster *cl, const char *name);
+/*
+ * After a rename, clone or restore: a key that has the name of another volume would be lost when a
+ * user replaces that file, so it gets a copy. Fails if this host's directory has no key that fits.
+ */
+int volume_keep_key(struct cluster *cl, const char *name);
 
 #endif

@@ -243,8 +243,7 @@ struct xbd_conf {
 	X("export", "vhost_user", export.vhost_user, PATH, "", 0, 0, NULL,                         \
 	  "Unix socket for vhost-user-blk clients; empty = none")                                  \
 	X("export", "volume_key", export.volume_key, PATH, "/etc/xbd/volume-keys/", 0, 0, NULL,    \
-	  "key file of an encrypted volume, or a directory with a key file named after each "      \
-	  "volume")                                                                                \
+	  "key file of an encrypted volume, or a directory whose files are all tried")             \
 	X("export", "volume_key_command", export.volume_key_command, TEXT, "", 0, 0, NULL,         \
 	  "shell command that prints the key of the volume in $XBD_VOLUME and $XBD_VOLUME_UUID; "  \
 	  "empty = use volume_key")                                                                \

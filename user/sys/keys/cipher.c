@@ -90,6 +90,18 @@ int volume_key_unwrap(struct volume_key *key, const struct wrapping_key *by,
 	return -EKEYREJECTED;
 }
 
+bool volume_key_open(struct volume_key *key, const struct wrapping_key *by,
+		     const struct xbd_key_slot *slots, uint32_t n)
+{
+	bool is_open = volume_key_unwrap(key, by, slots, n) >= 0;
+	struct wrapping_key form;
+
+	for (unsigned i = 0; !is_open && wrapping_key_respell(by, i, &form); i++)
+		is_open = volume_key_unwrap(key, &form, slots, n) >= 0;
+	wrapping_key_wipe(&form);
+	return is_open;
+}
+
 struct cipher *cipher_new(const struct volume_key *key)
 {
 	struct cipher *c = calloc(1, sizeof(*c));

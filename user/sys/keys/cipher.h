@@ -17,6 +17,9 @@ struct volume_key {
 /* Returns the number of the slot that fits, or -EKEYREJECTED. */
 [[nodiscard]] int volume_key_unwrap(struct volume_key *key, const struct wrapping_key *by,
 				    const struct xbd_key_slot *slots, uint32_t n);
+/* Also tries the other forms of a text key. */
+[[nodiscard]] bool volume_key_open(struct volume_key *key, const struct wrapping_key *by,
+				   const struct xbd_key_slot *slots, uint32_t n);
 void volume_key_wipe(struct volume_key *key);
 
 struct cipher;

@@ -24,15 +24,35 @@
 /* The names reach the command as data. */
 #define SCRIPT "export XBD_VOLUME=\"$1\" XBD_VOLUME_UUID=\"$2\"; set --; " PROGRAM_RUN_SCRIPT
 
+bool wrapping_key_is_in_directory(const struct key_source *s)
+{
+	struct stat st;
+
+	return !*s->command && *s->path &&
+	       (s->path[strlen(s->path) - 1] == '/' ||
+		(!stat(s->path, &st) && S_ISDIR(st.st_mode)));
+}
+
+bool wrapping_key_join(const struct key_source *s, const char *name, char *path, size_t size)
+{
+	const bool has_slash = s->path[strlen(s->path) - 1] == '/';
+
+	return (size_t)snprintf(path, size, "%s%s%s", s->path, has_slash ? "" : "/", name) < size;
+}
+
+/* In a directory: the file with the volume's name, unless only one with its UUID exists. */
 static void find_file(const struct key_source *s, char *path, size_t size)
 {
-	size_t len = strlen(s->path);
-	struct stat st;
-	bool is_dir =
-		(len && s->path[len - 1] == '/') || (!stat(s->path, &st) && S_ISDIR(st.st_mode));
+	char uuid[XBD_UUID_TEXT];
 
-	snprintf(path, size, "%s%s%s", s->path, is_dir && s->path[len - 1] != '/' ? "/" : "",
-		 is_dir ? s->volume : "");
+	xbd_uuid_text(&s->uuid, uuid);
+	if (!wrapping_key_is_in_directory(s)) {
+		snprintf(path, size, "%s", s->path);
+		return;
+	}
+	if (wrapping_key_join(s, s->volume, path, size) && access(path, F_OK) &&
+	    (!wrapping_key_join(s, uuid, path, size) || access(path, F_OK)))
+		(void)wrapping_key_join(s, s->volume, path, size);
 }
 
 bool wrapping_key_has_file(const struct key_source *s)
@@ -163,7 +183,7 @@ int wrapping_key_load(struct wrapping_key *k, const struct key_source *s, char *
 	if (len < WRAPPING_KEY_MIN || len > WRAPPING_KEY_MAX || k->len < STRIPPED_MIN)
 		return text_why(why, why_size, -EINVAL,
 				"%s is not a key: it must have %u to %u random bytes, such as the "
-				"output of \"openssl rand -hex 32\"",
+				"output of \"head -c 32 /dev/urandom | base64\"",
 				k->origin, WRAPPING_KEY_MIN, WRAPPING_KEY_MAX);
 	return 0;
 }

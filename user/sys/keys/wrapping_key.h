@@ -25,6 +25,9 @@ struct key_source {
 	uint32_t timeout_ms; /* 0 = 30 s */
 };
 
+bool wrapping_key_is_in_directory(const struct key_source *s);
+/* The path of a file in that directory. False: it is too long. */
+bool wrapping_key_join(const struct key_source *s, const char *name, char *path, size_t size);
 /* Is there a file with a key for this volume? */
 bool wrapping_key_has_file(const struct key_source *s);
 /* 0 or a negative errno with one line in why. */

@@ -8,7 +8,7 @@ endforeach
 test('service-visit', executable('test_service_visit', 'test_visit.c', dependencies: [service, nvme_host, dep_cmocka]),
     suite: 'unit')
 foreach name : ['volumes_open_on_demand', 'crashes_stay_local', 'clients_stay_connected', 'a_mirror_fails_over',
-    'status_shows_waiting_clients', 'snapshots_open_without_etcd', 'units_pin_volumes']
+    'status_shows_waiting_clients', 'snapshots_open_without_etcd', 'units_pin_volumes', 'keys_follow_their_volume']
     test('service-' + name, find_program(name), args: [xbd, xbdd], suite: 'unit', timeout: 180)
 endforeach
 foreach name, scenarios : {'serve': ['requests', 'failover', 'sharing', 'damaged_record'],

@@ -102,9 +102,8 @@ def requests():
     xbd("volume delete secret --with-snapshots", "is published to client web")
 
     # Linux would wait for a minute on a connection that is closed instead.
-    shutil.copy(f"{DIR}/keys/secret", f"{DIR}/keys/keyless")
     locked = publish("keyless", "locked", create="--encrypt")
-    os.remove(f"{DIR}/keys/keyless")
+    os.remove(f"{DIR}/keys/" + json.loads(xbd("volume info keyless --json"))["uuid"])
     assert failure_of(lambda: Controller(H2, locked, "keyless")) == BUSY
     await_true("explained", lambda: has_finding("CLIENT_REFUSED", "no key for volume keyless"))
     assert has_finding("CLIENT_WAITING", "client locked")

@@ -20,6 +20,9 @@
 	  "it has no backup schedule, but another volume of this name had one",                    \
 	  "run \"xbd backup add {other} --to DIRECTORY\", or if it needs none, \"xbd backup "      \
 	  "remove {other}\"")                                                                      \
+	X(BACKUP_HOST_UNKNOWN, DEGRADED, "volume",                                                 \
+	  "it gets no backups, because {address}, which wrote them, is no host of the cluster",    \
+	  "run \"xbd backup add {other}\" on a host that has {path}")                              \
 	X(BACKUP_TIMER_STOPPED, DEGRADED, "host",                                                  \
 	  "it has backup schedules, but their timer does not run",                                 \
 	  "run \"systemctl enable --now xbd-backup.timer\" there")                                 \

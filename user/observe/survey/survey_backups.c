@@ -2,6 +2,7 @@
 /* Scheduled backups that are missing, or could not be restored. */
 #include <time.h>
 
+#include "base/json_text.h"
 #include "control/commit/events.h"
 #include "control/query/backups.h"
 #include "observe/survey/survey.h"
@@ -36,6 +37,20 @@ static void check_restore(struct survey *s, const struct copies *c, const json_t
 	FINDINGS_ADD(&s->findings, RESTORE_UNFINISHED, .other = name);
 }
 
+/* The agent of a renamed host is about to update its schedules. */
+static void check_host(struct survey *s, const struct backup_state *b)
+{
+	if (!s->roster.n)
+		return;
+	FOR_EACH (h, s->roster)
+		if (!strcmp(h->name, b->host) ||
+		    !strcmp(get_text(h->record, "former_name"), b->host))
+			return;
+	findings_about(&s->findings, "volume", b->volume, HEALTH_GOOD);
+	FINDINGS_ADD(&s->findings, BACKUP_HOST_UNKNOWN, .address = b->host, .other = b->volume,
+		     .path = b->folder);
+}
+
 void survey_backups(struct survey *s, const struct cluster_view *w)
 {
 	const struct meta_volumes all = {w->volumes, w->nvolumes};
@@ -53,6 +68,7 @@ void survey_backups(struct survey *s, const struct cluster_view *w)
 			continue;
 		state.volume = volumes.at[0]->name;
 		state.present = backup_read_contents(s->cl, &w->nodes, &volumes);
+		check_host(s, &state);
 		diagnose_backup(&s->findings, &state, now);
 		json_array_append_new(s->backups, backup_describe(b, &volumes, &state, now));
 	}

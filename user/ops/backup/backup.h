@@ -36,6 +36,7 @@ int backup_add(struct cluster *cl, const struct group_names *volumes,
 int backup_remove(struct cluster *cl, const char *volume);
 /* Removes the schedules whose volumes were all deleted, and records the names of the others. */
 int backup_follow_volumes(struct cluster *cl);
+int backup_rename_host(struct cluster *cl, const char *former, const char *name);
 /* *out: the schedule of a volume. -XBD_ENOTFOUND: it has none. */
 int backup_find_schedule(struct cluster *cl, const char *volume, struct meta_backup *out);
 

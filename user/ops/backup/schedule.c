@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <time.h>
 
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "control/commit/events.h"
 #include "control/query/ancestry.h"
@@ -20,6 +21,7 @@ struct edit {
 	const struct group_names *names; /* may be NULL */
 	const struct backup_request *request;
 	struct meta_backup *result;
+	const char *former_host, *host;
 
 	struct meta_volumes volumes;
 	struct meta_backups all;
@@ -89,6 +91,15 @@ static bool record_names(struct edit *e)
 	return has_changed;
 }
 
+static bool is_name_in_use(const struct edit *e, const char *name)
+{
+	FOR_EACH (v, e->volumes)
+		if (!strcmp(v->name, name))
+			return true;
+	return false;
+}
+
+/* A volume that has taken a former name of v keeps its warning. */
 static void forget_names(struct edit *e, const struct meta_volume *v)
 {
 	const char *name;
@@ -98,7 +109,8 @@ static void forget_names(struct edit *e, const struct meta_volume *v)
 	json_object_foreach_safe(e->all.names, next, name, uuid)
 	{
 		if (!strcmp(name, v->name) ||
-		    !strcmp(json_string_value(uuid) ?: "", UUID_TEXT(&v->uuid)))
+		    (!strcmp(json_string_value(uuid) ?: "", UUID_TEXT(&v->uuid)) &&
+		     !GUARD(SUCCESSOR_KEEPS_WARNING, is_name_in_use(e, name))))
 			(void)json_object_del(e->all.names, name);
 	}
 }
@@ -330,6 +342,25 @@ static int follow_volumes(struct edit *e)
 int backup_follow_volumes(struct cluster *cl)
 {
 	int res = run_edit(&(struct edit){cl}, follow_volumes);
+
+	return res < 0 ? res : 0;
+}
+
+static int rename_host(struct edit *e)
+{
+	bool has_changed = false;
+
+	FOR_EACH (b, e->all)
+		if (!strcmp(b->host, e->former_host)) {
+			snprintf(b->host, sizeof(b->host), "%s", e->host);
+			has_changed = true;
+		}
+	return has_changed;
+}
+
+int backup_rename_host(struct cluster *cl, const char *former, const char *name)
+{
+	int res = run_edit(&(struct edit){cl, .former_host = former, .host = name}, rename_host);
 
 	return res < 0 ? res : 0;
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/guard.h"
+#include "control/query/backups.h"
 #include "control/query/copies.h"
 #include "sys/io/clock.h"
 #include "ops/members/members.h"
@@ -244,6 +245,31 @@ static int check_not_owner(struct site *s, const json_t *host)
 	return err;
 }
 
+static int check_no_backups(struct site *s, const char *host)
+{
+	AUTO(meta_backups) schedules = {0};
+	AUTO(meta_volumes) all = {0};
+	int err = backups_load(&s->cl, &schedules) ?: cluster_list_volumes(&s->cl, &all);
+
+	FOR_EACH (b, schedules) {
+		const struct backup_volumes volumes = backup_find_volumes(b, &all);
+
+		if (!err && volumes.n && !strcmp(b->host, host))
+			err = site_fail(
+				s, -ERR_UNSAFE,
+				"%s writes the backups of volume %s: run \"xbd backup add "
+				"%s\" on another host that has %s, or add --force to end them",
+				host, volumes.at[0]->name, volumes.at[0]->name, b->folder);
+	}
+	return err;
+}
+
+static int check_dispensable(struct site *s, const json_t *host)
+{
+	return GUARD(HOST_SERVES_NOTHING, check_not_owner(s, host))
+		       ?: check_no_backups(s, get_text(host, "name"));
+}
+
 static int mark_leaving(struct site *s, json_t *roster, void *name)
 {
 	SET_FIELDS(roster_find(roster, "name", name), "{s:b}", "leaving", true);
@@ -270,7 +296,7 @@ int members_remove(struct site *s, const char *name, bool force)
 	if (host && !get_flag(host, "leaving"))
 		err = GUARD(HOST_SPARES_ETCD, check_quorum_without(s, host))
 			      ?: force ? 0
-				       : GUARD(HOST_SERVES_NOTHING, check_not_owner(s, host));
+				       : check_dispensable(s, host);
 	if (!err && host && !get_flag(host, "leaving"))
 		err = remove_nodes(s, host, force) ?: site_edit(s, mark_leaving, (void *)name);
 	return err ?: await_roster(s, is_rotated, name, STALL_MS, FORCE_REMEDY);

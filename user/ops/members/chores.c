@@ -9,6 +9,7 @@
 #include "sys/config/paths.h"
 #include "control/meta/snapshot.h"
 #include "control/query/revision.h"
+#include "ops/backup/backup.h"
 #include "ops/members/registry.h"
 #include "ops/members/standbys.h"
 #include "ops/node/node.h"
@@ -68,6 +69,16 @@ static int load_registry(struct site *s, struct cluster *copy, struct registry *
 	return cluster_hosts_parse(s->roster, &r->hosts) ? cluster_fail_memory(&s->cl) : 0;
 }
 
+/* Before standbys_follow(), which forgets the former name. */
+static int follow_name(struct site *s)
+{
+	const char *former = get_text(s->self, "former_name");
+
+	if (!*former || roster_find(s->roster, "name", former))
+		return 0;
+	return backup_rename_host(&s->cl, former, get_text(s->self, "name"));
+}
+
 /* Empty or restored metadata must neither replace the good backups nor disable standbys. */
 static int run_with_copy(struct site *s, struct cluster *copy, time_t taken)
 {
@@ -79,7 +90,7 @@ static int run_with_copy(struct site *s, struct cluster *copy, time_t taken)
 		return err;
 	registry_release_moved(&s->cl, &r, s->systemctl);
 	err = cluster_list_volumes(copy, &all);
-	err = err ? site_fail(s, err, "%s", copy->why) : standbys_follow(s, &all);
+	err = err ? site_fail(s, err, "%s", copy->why) : follow_name(s) ?: standbys_follow(s, &all);
 	return back_up(s, copy->meta, taken) ?: err;
 }
 

@@ -19,7 +19,7 @@ test('members-upgrade', executable('test_members_upgrade', 'test_upgrade.c', inc
     link_args: members_upgrade_mocks, dependencies: [members, dep_cmocka]), suite: 'unit')
 members_trust_mocks = []
 foreach name : ['channel_connect', 'cluster_list_volumes', 'copies_ask', 'meta_get_optional', 'commit_apply', 'node_remove',
-        'json_load_file', 'meta_cluster_get', 'meta_open_with', 'preflight_disks',
+        'backups_load', 'host_views_load', 'json_load_file', 'meta_cluster_get', 'meta_open_with', 'preflight_disks',
         'nodes_load', 'nodes_query', 'path_make_dir', 'ports_hold', 'preflight_host', 'route_query', 'site_edit',
         'site_list_etcd', 'site_load', 'site_load_member', 'site_read', 'site_refresh', 'socket_listen']
     members_trust_mocks += '-Wl,--wrap=' + name

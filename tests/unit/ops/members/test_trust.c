@@ -19,7 +19,9 @@
 
 #include "control/commit/commit.h"
 #include "control/meta/private.h"
+#include "control/query/backups.h"
 #include "control/query/copies.h"
+#include "control/query/host_reports.h"
 #include "ops/members/members.h"
 #include "ops/members/server.h"
 #include "ops/node/node.h"
@@ -57,7 +59,7 @@ static struct {
 	const struct xbd_uuid *own_cluster;
 	char own_keys[32];
 	int listener;
-	bool c_is_down, b_is_owner, b_has_replica;
+	bool c_is_down, b_is_owner, b_has_replica, b_backs_up;
 } mock;
 
 static void *run_peer(void *unused)
@@ -131,6 +133,15 @@ MOCK(int, copies_ask, struct copies *c, struct cluster *cl, const struct nodes *
 	c->of[0][0].owned = mock.b_is_owner;
 	return 0;
 }
+
+MOCK(int, backups_load, struct cluster *cl, struct meta_backups *out)
+{
+	*out = (struct meta_backups){.at = malloc(sizeof(*out->at)), .n = mock.b_backs_up};
+	*out->at = (struct meta_backup){.host = "b", .n = 1};
+	return 0;
+}
+
+STUB(int, host_views_load, 0, struct cluster *cl, struct cluster_hosts *r, struct host_views *out)
 
 MOCK(int, meta_get_optional, struct meta *m, const char *key, char **text, uint64_t *version)
 {
@@ -419,11 +430,12 @@ static void only_a_newer_roster_of_this_cluster_is_adopted(void **state)
 
 static void a_host_is_removed_only_if_nothing_depends_on_it(void **state)
 {
-	bool *const obstacles[] = {&mock.c_is_down, &mock.b_is_owner, &mock.b_has_replica};
+	bool *const obstacles[] = {&mock.c_is_down, &mock.b_is_owner, &mock.b_has_replica,
+				   &mock.b_backs_up};
 
 	assert_int_equal(members_remove(&site, "a", true), -EINVAL);
 	assert_int_equal(members_remove(&site, "b", false), PROCEEDS);
-	for (unsigned i = 0; i < 3; i++) {
+	for (unsigned i = 0; i < 4; i++) {
 		*obstacles[i] = true;
 		assert_int_equal(members_remove(&site, "b", false), -ERR_UNSAFE);
 		assert_int_equal(members_remove(&site, "b", true), i ? PROCEEDS : -ERR_UNSAFE);

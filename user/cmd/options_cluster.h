@@ -34,7 +34,8 @@ static const struct cmd_opt opts_cluster_join[] = {
 };
 
 static const struct cmd_opt opts_cluster_remove[] = {
-	FLAG("force", "also if it serves volumes, writes backups, or has replicas, which are lost"),
+	FLAG("force",
+	     "also if it serves volumes, writes backups, or has keys or replicas that are lost"),
 	{NULL},
 };
 

@@ -59,6 +59,8 @@ static bool drop_part(json_t *report)
 {
 	json_t *findings = json_object_get(report, "findings");
 
+	if (!json_object_del(report, "keyless"))
+		return true;
 	if (json_array_size(findings) > 1)
 		return !json_array_remove(findings, json_array_size(findings) - 1);
 	if (strlen(get_text(report, "standbys")) + strlen(get_text(report, "exports")) <=

@@ -38,8 +38,8 @@ const char *host_etcd_version(const struct host_view *h);
 /* NULL = the report has no disk of this node. */
 const json_t *host_find_disk(const struct host_view *h, const char *node);
 
-/* A report lists volumes as the concatenation of their tags. key: "standbys", "exports" or
- * "unserved". */
+/* A report lists volumes as the concatenation of their tags. key: "standbys", "exports",
+ * "unserved" or "keyless". */
 #define VOLUME_TAG_LEN 8u
 void volume_tag(const char *volume, char tag[VOLUME_TAG_LEN + 1]);
 bool host_lists_volume(const struct host_view *h, const char *key, const char *volume);

@@ -38,6 +38,15 @@
 	X(STANDBY_HOST_UNKNOWN, DEGRADED, "volume",                                                \
 	  "its standby {reason} is no host of the cluster",                                        \
 	  "correct the list with \"xbd volume standby\"")                                          \
+	X(KEY_ON_ONE_HOST, DEGRADED, "volume",                                                     \
+	  "only {address} has its key, so it cannot be used on {reason}, nor after that host's "   \
+	  "loss",                                                                                  \
+	  "copy the key there; see \"Encrypting a volume\" in xbd(7)")                             \
+	X(STANDBY_LACKS_KEY, DEGRADED, "volume",                                                   \
+	  "its key is missing on {reason}, where it has a standby",                                \
+	  "copy the key there; see \"Encrypting a volume\" in xbd(7)")                             \
+	X(HOST_LACKS_KEY, NOTE, "volume", "its key is missing on {reason}",                        \
+	  "copy the key there before a client needs it, unless Kubernetes supplies it")            \
 	X(STANDBYS_NOT_SPREAD, AT_RISK, "volume",                                                  \
 	  "the loss of {reason} would stop all its standbys",                                      \
 	  "add a host elsewhere, such as {other}, with \"xbd volume standby\"")                    \

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "engine/core/record.h"
+#include "engine/health/keys.h"
 #include "engine/health/loss.h"
 #include "engine/health/managers.h"
 #include "observe/survey/survey.h"
@@ -270,6 +271,9 @@ static enum health check_standbys(struct survey *s, const struct loss_sites *hos
 	FOR_EACH (h, s->hosts)
 		if (!v->standbys.n && host_offers_volume(h, v->name))
 			level = health_worse(level, check_reach(s, h, v));
+	if (v->encrypted)
+		level = health_worse(level, diagnose_keys(&s->findings, &s->notes, &s->hosts,
+							  v->name, names, v->standbys.n));
 	f = diagnose_standby_loss(&s->findings, hosts, &group, v->name);
 	return f ? health_worse(level, f->level) : level;
 }

@@ -6,6 +6,8 @@
 #include "base/guard.h"
 #include "control/query/backups.h"
 #include "control/query/copies.h"
+#include "control/query/host_reports.h"
+#include "engine/health/keys.h"
 #include "sys/io/clock.h"
 #include "ops/members/members.h"
 #include "ops/members/plan.h"
@@ -264,10 +266,30 @@ static int check_no_backups(struct site *s, const char *host)
 	return err;
 }
 
+static int check_no_last_key(struct site *s, const char *host)
+{
+	AUTO(cluster_hosts) roster = {0};
+	AUTO(host_views) hosts = {0};
+	AUTO(meta_volumes) all = {0};
+	int err = host_views_load(&s->cl, &roster, &hosts) ?: cluster_list_volumes(&s->cl, &all);
+
+	FOR_EACH (v, all) {
+		if (!err && v->encrypted && keys_depend_on(&hosts, v->name, host))
+			err = site_fail(
+				s, -ERR_UNSAFE,
+				"%s has the only key of volume %s: copy it to another host, "
+				"or add --force",
+				host, v->name);
+	}
+	return err;
+}
+
 static int check_dispensable(struct site *s, const json_t *host)
 {
-	return GUARD(HOST_SERVES_NOTHING, check_not_owner(s, host))
-		       ?: check_no_backups(s, get_text(host, "name"));
+	const int err = check_no_last_key(s, get_text(host, "name"))
+				?: check_no_backups(s, get_text(host, "name"));
+
+	return err ?: GUARD(HOST_SERVES_NOTHING, check_not_owner(s, host));
 }
 
 static int mark_leaving(struct site *s, json_t *roster, void *name)

@@ -7,7 +7,7 @@
  *   adopt, registry                        stores that a host brings along
  *   lead, server, chores, nodes, standbys  parts of the agent
  *   offering                               which hosts run the export service
- *   report, facts                          the part that publishes the state of its host
+ *   report, facts, keyless                 the part that publishes the state of its host
  *   preflight, voters, apply, solo         checks and changes of this host
  *   prerequisites, versions                the kernel and the etcd that it needs
  *   upgrade*, settings, shared             rolling restarts and shared settings; see upgrade.h

@@ -15,6 +15,7 @@
 #include "engine/health/managers.h"
 #include "sys/io/clock.h"
 #include "ops/members/facts.h"
+#include "ops/members/keyless.h"
 
 #define ROUND_MS      3000 /* without an event */
 #define SETTLE_MS     500  /* after one, for those that follow */
@@ -28,6 +29,7 @@
 struct reporter {
 	struct site *s;
 	struct facts facts;
+	struct keyless keyless;
 	struct meta *meta; /* holds the lock */
 	char lock[HOST_REPORT_LOCK_MAX];
 	uint64_t serial;
@@ -151,8 +153,11 @@ static int publish(struct reporter *r)
 		managers_observe(&r->gaps, NULL, now);
 	else
 		add_missing(r, report);
-	if (!err)
+	if (!err) {
 		look_for_backups(r);
+		keyless_report(&r->keyless, &(struct cluster){.conf = &r->s->conf, .meta = r->meta},
+			       report);
+	}
 	if (!err && (*get_text(report, "standbys") || get_flag(report, "service")))
 		add_unreached(r, report);
 	if (!err && r->allowed_ms - now < (int64_t)WRITE_BURST * WRITE_MS &&

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "engine/health/keys.h"
 #include "engine/health/managers.h"
 #include "engine/health/relay.h"
 #include "reports.h"
@@ -70,6 +71,62 @@ static void only_a_host_that_has_reported_and_is_silent_is_down(void **state)
 	h.responds = false;
 	expect_host(h, "", "");
 	assert_int_equal(host_state(&h), HOST_UNKNOWN);
+}
+
+/* states: for each host, it (h)as the key, (l)acks it, or is (d)own. */
+static struct host_views make_key_hosts(const char *states, struct host_view hosts[3])
+{
+	static const char *const names[] = {"a", "b", "c"};
+	char lacking[64], tag[VOLUME_TAG_LEN + 1];
+
+	volume_tag("vol0", tag);
+	snprintf(lacking, sizeof(lacking), "{'keyless': '%s'}", tag);
+	for (size_t i = 0; states[i]; i++) {
+		const char *report = states[i] == 'h' ? "{'keyless': ''}" : lacking;
+
+		hosts[i] = make_host(states[i] == 'd' ? NULL : report);
+		hosts[i].name = names[i];
+	}
+	return (struct host_views){hosts, strlen(states)};
+}
+
+static void expect_keys(const char *states, const char *standby, const char *codes)
+{
+	struct host_view hosts[3];
+	const struct host_views all = make_key_hosts(states, hosts);
+	struct findings l = {0};
+
+	diagnose_keys(&l, &l, &all, "vol0", &standby, !!standby);
+	expect_codes(&l, codes);
+}
+
+static bool depends_on_first(const char *states)
+{
+	struct host_view hosts[3];
+	const struct host_views all = make_key_hosts(states, hosts);
+
+	return keys_depend_on(&all, "vol0", "a");
+}
+
+static void a_host_that_is_down_is_no_copy_of_a_key(void **state)
+{
+	assert_true(depends_on_first("hll"));
+	assert_true(depends_on_first("hdl"));
+	assert_false(depends_on_first("hhl"));
+	assert_false(depends_on_first("lll"));
+}
+
+static void missing_keys_are_named(void **state)
+{
+	expect_keys("h", NULL, "");
+	expect_keys("hhh", NULL, "");
+	expect_keys("hll", NULL, "KEY_ON_ONE_HOST");
+	expect_keys("hll", "a", "KEY_ON_ONE_HOST");
+	expect_keys("hhl", NULL, "HOST_LACKS_KEY");
+	expect_keys("hhl", "a", "");
+	expect_keys("hhl", "c", "STANDBY_LACKS_KEY");
+	expect_keys("hdl", NULL, "HOST_LACKS_KEY");
+	expect_keys("lll", "a", "HOST_LACKS_KEY");
 }
 
 static void problems_of_a_host_are_found_everywhere(void **state)
@@ -263,6 +320,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_a_host_that_has_reported_and_is_silent_is_down),
+		cmocka_unit_test(missing_keys_are_named),
+		cmocka_unit_test(a_host_that_is_down_is_no_copy_of_a_key),
 		cmocka_unit_test(problems_of_a_host_are_found_everywhere),
 		cmocka_unit_test(versions_of_etcd_are_judged),
 		cmocka_unit_test(a_node_that_is_down_gets_the_cause_that_its_host_knows),

@@ -46,6 +46,13 @@ def healthy():
     page.click("[data-select=db]")
 
 
+def shows_backups():
+    page.wait_for("#volumes .backup", lambda cells: len(cells) == 3 and cells[0].endswith(" s ago") and
+                  cells[1].startswith("failed, ") and cells[2] == "none")
+    page.wait_for("main", "NO_BACKUP_SCHEDULE")
+    look("backups")
+
+
 def node_is_down():
     page.wait_for("#problems li:has(.remedy)", "node3")
     page.wait_for(".server li", "node3no answer")

@@ -6,7 +6,7 @@
 #include "base/plural.h"
 #include "control/text.h"
 
-#define OUT_COLUMNS_MAX 12
+#define OUT_COLUMNS_MAX 16
 
 /* These texts live until the end of the block, like SIZE_TEXT. */
 #define FORMAT_MAX  1024

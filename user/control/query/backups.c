@@ -162,6 +162,11 @@ int backup_announce_restore(struct cluster *cl, const char *temporary, const cha
 	return announce(cl, name_restore_lock(temporary), host, out);
 }
 
+static json_t *describe_newest(const struct backup_state *state)
+{
+	return state->newest ? json_integer((json_int_t)state->newest) : json_null();
+}
+
 json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes *volumes,
 			const struct backup_state *state, uint64_t now)
 {
@@ -174,6 +179,28 @@ json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes
 			 (json_int_t)b->every_s, "at_s", (json_int_t)b->at_s, "full_every",
 			 (json_int_t)b->full_every, "retain", (json_int_t)b->retain, "limit",
 			 (json_int_t)b->limit, "state", backup_state_word(state, now), "newest",
-			 state->newest ? json_integer((json_int_t)state->newest) : json_null(),
-			 "error", backup_explain_failure(state));
+			 describe_newest(state), "error", backup_explain_failure(state));
+}
+
+json_t *backups_describe_volumes(struct cluster *cl, uint64_t now)
+{
+	AUTO(meta_backups) schedules = {0};
+	AUTO(meta_intents) intents = {0};
+	json_auto_t *claims = NULL;
+	json_t *all;
+
+	if (backups_load(cl, &schedules) ||
+	    (schedules.n && (cluster_list_intents(cl, &intents) ?: claims_load(cl, &claims))))
+		return NULL;
+	all = json_object();
+	FOR_EACH (b, schedules) {
+		const struct backup_state state = backup_read_state(b, &intents, claims);
+
+		FOR_EACH (uuid, *b)
+			(void)json_object_set_new(all, UUID_TEXT(uuid),
+						  json_pack("{s:o, s:s}", "newest",
+							    describe_newest(&state), "state",
+							    backup_state_word(&state, now)));
+	}
+	return all;
 }

@@ -42,6 +42,8 @@ int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const c
 int backup_announce_restore(struct cluster *cl, const char *temporary, const char *host,
 			    struct lock_holder **out);
 const char *backup_find_restorer(const char *temporary, const json_t *claims);
+/* {UUID: {"newest", "state"}}, for each volume with a schedule. NULL = they cannot be read. */
+json_t *backups_describe_volumes(struct cluster *cl, uint64_t now);
 /* An element of "backups" in "xbd backup list --json". */
 json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes *volumes,
 			const struct backup_state *state, uint64_t now);

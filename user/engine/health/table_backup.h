@@ -20,6 +20,8 @@
 	  "it has no backup schedule, but another volume of this name had one",                    \
 	  "run \"xbd backup add {other} --to DIRECTORY\", or if it needs none, \"xbd backup "      \
 	  "remove {other}\"")                                                                      \
+	X(NO_BACKUP_SCHEDULE, NOTE, "volume", "it is not backed up, unlike other volumes",         \
+	  "if it should be, see \"xbd backup add\"")                                               \
 	X(BACKUP_HOST_UNKNOWN, DEGRADED, "volume",                                                 \
 	  "it gets no backups, because {address}, which wrote them, is no host of the cluster",    \
 	  "run \"xbd backup add {other}\" on a host that has {path}")                              \

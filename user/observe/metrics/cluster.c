@@ -115,6 +115,28 @@ static void print_labels(FILE *f, const json_t *volumes)
 	}
 }
 
+/* A time of 0 makes an alert on the age fire for a volume without backups, too. */
+static void print_backup_times(FILE *f, const json_t *volumes, const json_t *schedules)
+{
+	json_auto_t *newest = json_object();
+	struct labels l;
+	struct family m;
+
+	family_begin(&m, f, "gauge", "volume_backup_timestamp_seconds",
+		     "time of each volume's newest scheduled backup; 0 = it has none");
+	if (!schedules)
+		return;
+	FOR_ITEMS (b, schedules)
+		FOR_ITEMS (name, json_object_get(b, "volumes"))
+			(void)json_object_set(newest, json_string_value(name),
+					      json_object_get(b, "newest"));
+	FOR_ITEMS (v, volumes) {
+		labels_add(&l, NULL, "volume", get_text(v, "name"));
+		family_sample(&m, "", &l,
+			      json_number_value(json_object_get(newest, get_text(v, "name"))));
+	}
+}
+
 static void print_clients(FILE *f, const json_t *clients)
 {
 	static const struct gauge counts[] = {
@@ -175,5 +197,7 @@ void metrics_print_cluster(FILE *f, const json_t *status)
 	print_gauges(f, manager, json_object_get(status, "manager"));
 	print_list(f, mirrors, json_object_get(status, "mirrors"), label_mirror);
 	print_list(f, backups, json_object_get(status, "backups"), label_backup);
+	print_backup_times(f, json_object_get(json_object_get(status, "cluster"), "volumes"),
+			   json_object_get(status, "backups"));
 	print_clients(f, json_object_get(status, "remote_clients"));
 }

@@ -51,6 +51,28 @@ static void check_host(struct survey *s, const struct backup_state *b)
 		     .path = b->folder);
 }
 
+static bool is_mirror_copy(const struct survey *s, const struct meta_volume *v)
+{
+	FOR_EACH (m, s->mirrors)
+		if (!strcmp(m->name, v->name) && xbd_mirror_is_copy(&m->record))
+			return true;
+	return false;
+}
+
+/* A cluster without any schedule is protected in another way, or not at all. */
+static void check_unscheduled(struct survey *s, const struct cluster_view *w,
+			      const struct meta_backups *schedules, const struct meta_volume *v)
+{
+	if (backup_has_lost_schedule(schedules, v)) {
+		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+		FINDINGS_ADD(&s->findings, BACKUP_SCHEDULE_LOST, .other = v->name);
+	} else if (json_array_size(s->backups) && !meta_is_hidden(v) && !is_mirror_copy(s, v) &&
+		   !meta_intents_find(&w->intents, INTENT_SCRATCH, &v->uuid)) {
+		findings_about(&s->notes, "volume", v->name, HEALTH_GOOD);
+		FINDINGS_ADD(&s->notes, NO_BACKUP_SCHEDULE, 0);
+	}
+}
+
 void survey_backups(struct survey *s, const struct cluster_view *w)
 {
 	const struct meta_volumes all = {w->volumes, w->nvolumes};
@@ -72,12 +94,9 @@ void survey_backups(struct survey *s, const struct cluster_view *w)
 		diagnose_backup(&s->findings, &state, now);
 		json_array_append_new(s->backups, backup_describe(b, &volumes, &state, now));
 	}
-	FOR_EACH (v, all) {
-		if (!backup_has_lost_schedule(&schedules, v))
-			continue;
-		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
-		FINDINGS_ADD(&s->findings, BACKUP_SCHEDULE_LOST, .other = v->name);
-	}
+	FOR_EACH (v, all)
+		if (!meta_backups_find(&schedules, &v->uuid))
+			check_unscheduled(s, w, &schedules, v);
 	for (size_t i = 0; i < w->nvolumes; i++)
 		check_restore(s, &w->copies[i], w->claims);
 	check_timer(s, &schedules);

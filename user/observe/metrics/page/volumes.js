@@ -2,7 +2,7 @@
 // The table of volumes.
 import {sparkline} from './chart.js';
 import {badge, el, limit} from './dom.js';
-import {byName, bytes, compareNames, groupBy, labelOf, latency, rate, severityOf, toneOf} from './format.js';
+import {byName, bytes, compareNames, duration, groupBy, labelOf, latency, rate, severityOf, toneOf} from './format.js';
 import {busyness, history, volumeRates} from './rates.js';
 import {nodeTone} from './servers.js';
 
@@ -36,6 +36,7 @@ export function listVolumes(status, list, nodes) {
 	const records = byName(list?.volumes), exports = byName(status.exports), named = byName(nodes);
 	const servers = new Map(nodes.map(n => [n.ip, n.server]));
 	const findings = new Map(groupBy(status.warnings.filter(f => f.level !== 'note'), f => f.name));
+	const backups = new Map(status.backups?.flatMap(b => b.volumes.map(name => [name, b])));
 	const local = status.exports.map(e =>
 		({name: e.name, health: e.health, size: e.volume?.size, state: e.error ? 'unknown' : 'exported here'}));
 
@@ -43,6 +44,7 @@ export function listVolumes(status, list, nodes) {
 		...v,
 		used: records.get(v.name)?.used,
 		shards: records.get(v.name)?.shards,
+		backup: Array.isArray(status.backups) && (backups.get(v.name) ?? {state: 'none'}),
 		owner: v.owner_host || (v.state === 'exported here' ? 'this host' : v.owner ? servers.get(v.owner) ?? v.owner
 			: v.state === 'not exported' ? 'idle' : v.state),
 		isOpen: v.state === 'exported here' || !!v.owner,
@@ -57,6 +59,14 @@ function replicas(v) {
 		v.nodes.length > NODES_MAX && el('span.muted', `+${v.nodes.length - NODES_MAX}`)];
 }
 
+function backup({state, newest}) {
+	const age = newest && `${duration(Math.max(0, Date.now() / 1000 - newest))} ago`;
+
+	if (state === 'failed' || state === 'overdue')
+		return badge('warn', age ? `${state}, ${age}` : state);
+	return age || el('span.muted', state);
+}
+
 function row(v, selected) {
 	const io = volumeRates(history.at(-1), v.name), isMeasured = v.busy >= 0;
 
@@ -66,6 +76,7 @@ function row(v, selected) {
 		el('td.health', badge(toneOf(v.health), v.health)),
 		el(v.isOpen ? 'td.owner' : 'td.owner.muted', v.owner),
 		el('td.replicas', null, replicas(v)),
+		el('td.backup', v.backup && backup(v.backup)),
 		el('td.number.size', Number.isFinite(v.used) && el('span.muted', `${bytes(v.used)} of `), bytes(v.size)),
 		el('td.spark.wide', v.busy > 0 && sparkline(v.name)),
 		el('td.number.iops', isMeasured && rate(io.ops)),
@@ -83,8 +94,8 @@ export function volumeTable({status, volumes}, {filter, order, selected}) {
 	const words = filter.toLowerCase().split(/\s+/);
 	const found = volumes.filter(v => matches(v, words)).map(v => ({...v, busy: busyness(v.name)}));
 	const [shown, more] = limit('volumes', found.sort(ORDERS[order]), 20);
-	const columns = [['', 'Name'], ['', 'Health'], ['', 'Owner'], ['', 'Replicas in sync'], ['.number', 'Used'],
-		['.wide', ''], ['.number', 'IOPS'], ['.number.wide', 'Throughput'], ['.number', 'Latency']];
+	const columns = [['', 'Name'], ['', 'Health'], ['', 'Owner'], ['', 'Replicas in sync'], ['', 'Backup'],
+		['.number', 'Used'], ['.wide', ''], ['.number', 'IOPS'], ['.number.wide', 'Throughput'], ['.number', 'Latency']];
 
 	if (!found.length)
 		return el('p.card.empty.muted', volumes.length ? 'No volume matches the filter.'

@@ -16,7 +16,7 @@ struct target {
 
 struct plan {
 	struct cli *c;
-	const char *only;
+	const char *only, *image;
 	struct folder *folders; /* by argument, as are the next two */
 	bool *is_unread, *lacks_newest;
 	struct picks picks;
@@ -132,7 +132,7 @@ static int plan_target(struct plan *p, const struct pick *pick, struct target *t
 	t->restore.folder = f;
 	t->restore.backup = pick->backup;
 	t->restore.file = backup_find_file(pick->backup, &pick->uuid);
-	return backup_plan_restore(cl, &t->restore);
+	return p->image ? TARGET_IS_FREE : backup_plan_restore(cl, &t->restore);
 }
 
 static int plan_targets(struct plan *p)
@@ -150,12 +150,13 @@ static int plan_targets(struct plan *p)
 		has_any = true;
 		snprintf(t->name, sizeof(t->name), "%s%s", cmd_opt(&c->line, "prefix") ?: "",
 			 pick->name);
-		if (create_read_request(c, t->name, &t->restore.request))
+		t->restore.request.name = t->name;
+		if (!p->image && create_read_request(c, t->name, &t->restore.request))
 			return CMD_USAGE;
 		t->state = plan_target(p, pick, t);
 		if (t->state < 0 || t->state == TARGET_WAS_WRITTEN)
 			p->status = cli_result(c, t->state < 0 ? t->state : -XBD_EEXISTS);
-		if (c->cluster.lacks_metadata)
+		if (c->cluster.lacks_metadata && !p->image)
 			return p->status;
 	}
 	if (has_any)
@@ -270,11 +271,51 @@ static int restore_all(struct plan *p)
 	return p->status ?: cli_pack(c, "{s:O}", "volumes", list);
 }
 
+static int restore_image(struct plan *p)
+{
+	struct restore *r = NULL;
+	struct cli *c = p->c;
+	uint64_t size;
+
+	for (struct target *t = p->targets; t < p->targets + p->picks.n; t++) {
+		if (*t->name && r)
+			return cli_usage(
+				c, "--to-file takes one volume: add --only, such as --only %s",
+				t->name);
+		r = *t->name ? &t->restore : r;
+	}
+	if (p->status || !r)
+		return p->status;
+	process_catch_stop();
+	if (cli_result(c, backup_restore_image(&c->cluster, r, p->image, &size)))
+		return CMD_FAILED;
+	cli_print(c, "%s: raw image of volume %s from backup %s, %s\n", p->image, r->request.name,
+		  r->backup->name, SIZE_TEXT(size));
+	return cli_pack(c, "{s:s, s:s, s:I, s:I}", "name", r->request.name, "backup",
+			r->backup->name, "time", (json_int_t)r->backup->time, "size",
+			(json_int_t)size);
+}
+
+static int check_options(struct cli *c, bool is_image)
+{
+	static const char *const of_volumes[] = {"prefix",     "replicas", "class", "nodes", "mode",
+						 "min-copies", "witness",  "thin",  NULL};
+
+	if (!is_image &&
+	    (cmd_opt(&c->line, "volume-key") || cmd_opt(&c->line, "volume-key-command")))
+		return cli_usage(c, "only --to-file needs a key");
+	for (const char *const *name = of_volumes; is_image && *name; name++)
+		if (cmd_opt(&c->line, *name))
+			return cli_usage(c, "--%s is only for volumes, not for --to-file", *name);
+	return 0;
+}
+
 int cmd_backup_restore(struct cli *c)
 {
-	struct plan p = {.c = c, .only = cmd_opt(&c->line, "only")};
-	int status = read_folders(&p) ?: plan_targets(&p) ?: restore_all(&p);
+	struct plan p = {c, cmd_opt(&c->line, "only"), cmd_opt(&c->line, "to-file")};
+	int status = check_options(c, p.image) ?: read_folders(&p) ?: plan_targets(&p);
 
+	status = status ?: p.image ? restore_image(&p) : restore_all(&p);
 	plan_free(&p);
 	return status;
 }

@@ -38,6 +38,10 @@ static const struct cmd_opt opts_backup_restore[] = {
 	OPTION("nodes", "NODE,...", OPT_TEXT, "place replicas only on these nodes"),
 	OPTS_QUORUM,
 	OPT_THIN,
+	OPTION("to-file", "FILE", OPT_PATH,
+	       "write a raw image in place of a volume; needs no cluster"),
+	OPT_VOLUME_KEY,
+	OPT_VOLUME_KEY_COMMAND,
 	{NULL},
 };
 

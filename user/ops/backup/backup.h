@@ -7,6 +7,7 @@
  *	run.c        writes one backup; snapshots.c: the snapshots on which the next one builds
  *	stock.c      tells the status what a folder has
  *	restore.c    creates volumes from backups; restore_plan.c: whether and where
+ *	image.c      restores into a file; chain.c: the streams that both read
  *	folder.c     reads the files; folder_write.c: changes them; manifest.c: their description
  *	series.c     sans-I/O: chains and retention; choice.c: the backups that a restore takes
  */
@@ -81,8 +82,7 @@ struct restore {
 	bool is_done;		       /* out */
 
 	/* private */
-	const struct backup *start; /* of its chain */
-	uint32_t hold;		    /* 0 = it has none */
+	uint32_t hold; /* 0 = it has none */
 	char temporary[XBD_NAME_MAX + 1];
 	struct lock_holder *announcement;
 };
@@ -108,5 +108,7 @@ int backup_plan_restore(struct cluster *cl, struct restore *r);
 void backup_hold_all(struct cluster *cl, struct restores *all);
 /* group: a part of all. Its volumes get their names only when all of them are complete. */
 int backup_restore_group(struct cluster *cl, struct restores *all, struct restores group);
+/* Writes a new raw image of *size bytes, with the settings' key. It needs no plan or hold. */
+int backup_restore_image(struct cluster *cl, struct restore *r, const char *path, uint64_t *size);
 
 #endif

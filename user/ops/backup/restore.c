@@ -1,31 +1,17 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include <fcntl.h>
 #include <unistd.h>
 
-#include "base/container.h"
 #include "base/crc32c.h"
 #include "base/guard.h"
 #include "control/admin/admin.h"
 #include "control/commit/events.h"
 #include "control/query/ancestry.h"
 #include "control/query/book.h"
-#include "ops/backup/backup.h"
+#include "ops/backup/chain.h"
 #include "ops/stream/stream.h"
 #include "ops/volume/change.h"
-#include "sys/io/clock.h"
 
-#define RENEW_MS  600000
 #define KILLED_MS 15000u
-#define KEYS_MAX  (XBD_KEYRING_SLOTS / XBD_KEY_SLOTS)
-
-struct chain {
-	struct layers layers;
-	struct restores *all;
-	struct restore *r;
-	struct backup *first;
-	struct xbd_stream_header *headers;
-	struct xbd_book_keys keys[KEYS_MAX];
-};
 
 /* The volume's name, which may be cut, its digest, and a random part. */
 static int name_temporary(struct cluster *cl, struct restore *r)
@@ -101,100 +87,7 @@ static int begin_restore(struct cluster *cl, struct restore *r)
 	return err ?: delete_leftovers(cl, r);
 }
 
-static int hold_backup(const struct restore *r)
-{
-	return GUARD(RESTORE_HOLDS, folder_hold(r->folder, r->backup, r->hold));
-}
-
-/* The repeat of a killed restore takes over its hold. */
-void backup_hold_all(struct cluster *cl, struct restores *all)
-{
-	char host[XBD_NAME_MAX + 1];
-
-	event_name_host(cl->conf, host);
-	all->renew_ms = clock_now_ms() + RENEW_MS;
-	FOR_EACH (r, *all) {
-		r->hold = crc32c(crc32c(0, host, strlen(host) + 1), r->request.name,
-				 strlen(r->request.name)) |
-			  1;
-		if (hold_backup(r))
-			cluster_note(cl,
-				     "volume %s: a schedule may delete its backup meanwhile: %s",
-				     r->request.name, cl->why);
-	}
-}
-
-static int renew_holds(struct transfer *t)
-{
-	struct chain *c = t->ctx;
-
-	if (clock_now_ms() < c->all->renew_ms)
-		return 0;
-	c->all->renew_ms = clock_now_ms() + RENEW_MS;
-	FOR_EACH (r, *c->all)
-		if (r->hold)
-			(void)hold_backup(r);
-	return 0;
-}
-
-static int open_file(const struct restore *r, const struct backup *b)
-{
-	return folder_open_stream(r->folder, b, backup_find_file(b, &r->file->uuid), O_RDONLY);
-}
-
-static int read_header(const struct restore *r, const struct backup *b,
-		       struct xbd_stream_header *out)
-{
-	struct cluster *cl = r->folder->cl;
-	struct stream s = {0};
-	int fd = open_file(r, b), err;
-
-	if (fd < 0)
-		return fd;
-	err = stream_read_header(cl, fd, &s);
-	close(fd);
-	*out = s.header;
-	if (!err &&
-	    GUARD(RESTORE_OWN_STREAM,
-		  out->start || !uuid_equal(&out->snapshot,
-					    &backup_find_file(b, &r->file->uuid)->snapshot)))
-		return cluster_fail(cl, -EBADMSG, "it has the stream of another backup");
-	return err;
-}
-
-static bool follows(const struct xbd_stream_header *h, const struct xbd_stream_header *older)
-{
-	if (!older)
-		return uuid_zero(&h->from);
-	return uuid_equal(&h->from, &older->snapshot) && h->size >= older->size &&
-	       h->keys.magic == older->keys.magic;
-}
-
-/* If there are too many, the oldest go. */
-static void add_keys(struct chain *c, const struct xbd_book_keys *keys)
-{
-	size_t *n = &c->layers.nkeys;
-
-	if (!keys->magic || (*n && !memcmp(keys, &c->keys[*n - 1], sizeof(*keys))))
-		return;
-	if (*n == KEYS_MAX)
-		memmove(c->keys, c->keys + 1, --*n * sizeof(*c->keys));
-	c->keys[(*n)++] = *keys;
-}
-
-static void add_newest_keys(struct chain *c)
-{
-	const struct series *s = &c->r->folder->series;
-	struct xbd_stream_header h;
-
-	for (const struct backup *b = &s->at[s->n - 1]; b > c->r->backup; b--)
-		if (backup_find_file(b, &c->r->file->uuid) && !read_header(c->r, b, &h)) {
-			add_keys(c, &h.keys);
-			return;
-		}
-}
-
-static void add_present_keys(struct cluster *cl, struct chain *c)
+static void add_present_keys(struct cluster *cl, struct backup_chain *c)
 {
 	AUTO(meta_volumes) all = {0};
 	AUTO(nodes) nodes = {0};
@@ -206,54 +99,20 @@ static void add_present_keys(struct cluster *cl, struct chain *c)
 	v = ancestry_find(all.at, all.n, &c->r->file->uuid);
 	if (v && !book_read_start(cl, &nodes, v, XBD_BOOK_KEYS, &keys, sizeof(keys)) &&
 	    keys.magic == XBD_BOOK_KEYS_MAGIC && keys.nslots <= XBD_KEY_SLOTS)
-		add_keys(c, &keys);
+		backup_chain_add_keys(c, &keys);
 }
 
-static int open_layer(struct layers *l)
+static int note_progress(struct transfer *t)
 {
-	const struct chain *c = container_of(l, struct chain, layers);
-	const struct backup *b = c->first + l->current;
-
-	cluster_note(c->r->folder->cl, "volume %s: reading backup %s, %s", c->r->request.name,
-		     b->name, SIZE_TEXT(backup_find_file(b, &c->r->file->uuid)->bytes));
-	return open_file(c->r, b);
-}
-
-/* A rekey only wraps the same volume key again, so later keys open an earlier backup too. */
-static int read_chain(struct cluster *cl, struct chain *c)
-{
-	struct series *s = &c->r->folder->series;
-	struct layers *l = &c->layers;
-
-	c->first = s->at + (c->r->start - s->at);
-	*l = (struct layers){
-		.n = (size_t)(c->r->backup - c->first) + 1, .keys = c->keys, .open = open_layer};
-	l->at = c->headers = calloc(l->n, sizeof(*c->headers));
-	if (!l->at)
-		return cluster_fail_memory(cl);
-	for (struct xbd_stream_header *h = c->headers; l->current < l->n; l->current++, h++) {
-		int err = read_header(c->r, c->first + l->current, h);
-
-		if (!err && GUARD(RESTORE_WHOLE_CHAIN, !follows(h, l->current ? h - 1 : NULL)))
-			err = cluster_fail(cl, -EBADMSG, "its stream builds on another backup");
-		l->is_damaged = err && err != -ENOMEM;
-		if (err)
-			return err;
-		add_keys(c, &h->keys);
-	}
-	l->current = l->n - 1;
-	if (GUARD(RESTORE_ADDS_KEYS, l->nkeys)) {
-		add_newest_keys(c);
-		add_present_keys(cl, c);
-	}
+	backup_chain_note_progress(t->ctx, t->stream.bytes);
 	return 0;
 }
 
-static int receive_chain(struct cluster *cl, struct chain *c)
+static int receive_chain(struct cluster *cl, struct backup_chain *c)
 {
 	const char *volume = c->r->temporary;
 	const struct backup_file *file = c->r->file;
-	struct receive x = {.transfer = {cl, volume, -1, renew_holds, .ctx = c},
+	struct receive x = {.transfer = {cl, volume, -1, note_progress, .ctx = c},
 			    .request = c->r->request,
 			    .input_bytes = c->layers.n == 1 ? file->bytes : file->data_bytes,
 			    .layers = &c->layers};
@@ -266,32 +125,18 @@ static int receive_chain(struct cluster *cl, struct chain *c)
 	return err;
 }
 
-static int explain_damage(struct cluster *cl, const struct chain *c, int err)
-{
-	struct backup *b = c->first + c->layers.current;
-	const struct folder *f = c->r->folder;
-
-	if (folder_has_deleted(f, b))
-		return cluster_fail(cl, err,
-				    "backup %s was deleted meanwhile: see \"xbd backup list %s\"",
-				    b->name, f->path);
-	folder_mark_damage(f, b);
-	(void)backup_report_stock(f);
-	return cluster_fail(cl, err,
-			    "backup %s: %s; \"xbd backup verify %s\" shows which are intact",
-			    b->name, cl->why, f->path);
-}
-
 static int fill_volume(struct cluster *cl, struct restores *all, struct restore *r,
 		       bool *is_damaged)
 {
-	struct chain c = {.all = all, .r = r};
-	int err = read_chain(cl, &c) ?: receive_chain(cl, &c);
+	AUTO(backup_chain) c = {all, r};
+	int err = backup_chain_read(cl, &c);
 
-	free(c.headers);
+	if (!err && GUARD(RESTORE_ADDS_KEYS, c.layers.nkeys))
+		add_present_keys(cl, &c);
+	err = err ?: receive_chain(cl, &c);
 	*is_damaged = c.layers.is_damaged;
 	if (*is_damaged)
-		return explain_damage(cl, &c, err);
+		return backup_chain_explain_damage(cl, &c, err);
 	if (c.layers.lacks_snapshot)
 		cluster_note(cl, "volume %s gets no snapshot, because its stores are nearly full",
 			     r->request.name);

@@ -119,7 +119,6 @@ int backup_plan_restore(struct cluster *cl, struct restore *r)
 	int err = cluster_open(cl, false);
 
 	XBD_ASSERT(series_can_restore(&r->folder->series, r->backup));
-	r->start = series_find_start(&r->folder->series, r->backup);
 	if (err)
 		return err;
 	err = cluster_get_volume(cl, r->request.name, &v);

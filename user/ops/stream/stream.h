@@ -67,6 +67,9 @@ int stream_send(struct transfer *t, const char *snapshot, const char *from, uint
 
 /* Reads `fd` to its end, with a receiver's checks of the format. Uses only cl->why. */
 int stream_verify(struct cluster *cl, int fd, struct stream *s);
+/* The same, and passes each checked element of stream_parse to `take`, whose error ends it. */
+typedef int stream_take_fn(void *ctx, struct stream_run *run);
+int stream_read(struct cluster *cl, int fd, struct stream *s, stream_take_fn *take, void *ctx);
 /* The same for only the header, which is then in *s. */
 int stream_read_header(struct cluster *cl, int fd, struct stream *s);
 

@@ -5,7 +5,8 @@
 #define BUFFER_BYTES (8 * STREAM_STEP_MAX)
 
 /* Blocking reads, because a backup server may not allow io_uring. */
-static int parse_input(struct cluster *cl, int fd, struct stream *s, uint8_t *buffer)
+static int parse_input(struct cluster *cl, int fd, struct stream *s, uint8_t *buffer,
+		       stream_take_fn *take, void *ctx)
 {
 	size_t held = 0;
 	int res = 0;
@@ -22,8 +23,13 @@ static int parse_input(struct cluster *cl, int fd, struct stream *s, uint8_t *bu
 		if (!n)
 			break;
 		held += (size_t)n;
-		while ((res = stream_parse(s, buffer + at, held - at, &run)) > 0)
+		while ((res = stream_parse(s, buffer + at, held - at, &run)) > 0) {
+			const int err = take ? take(ctx, &run) : 0;
+
+			if (err)
+				return err;
 			at += (size_t)res;
+		}
 		held -= at;
 		memmove(buffer, buffer + at, held);
 	}
@@ -49,13 +55,18 @@ int stream_read_header(struct cluster *cl, int fd, struct stream *s)
 	return res < 0 ? cluster_fail(cl, res, "%s", s->why) : 0;
 }
 
-int stream_verify(struct cluster *cl, int fd, struct stream *s)
+int stream_read(struct cluster *cl, int fd, struct stream *s, stream_take_fn *take, void *ctx)
 {
 	uint8_t *buffer = malloc(BUFFER_BYTES);
 	int err = stream_init(s) || !buffer ? cluster_fail_memory(cl)
-					    : parse_input(cl, fd, s, buffer);
+					    : parse_input(cl, fd, s, buffer, take, ctx);
 
 	stream_free(s);
 	free(buffer);
 	return err;
+}
+
+int stream_verify(struct cluster *cl, int fd, struct stream *s)
+{
+	return stream_read(cl, fd, s, NULL, NULL);
 }

@@ -76,6 +76,16 @@ int file_begin(struct new_file *f, int at, const char *path, const char *tempora
 	return -ENOMEM;
 }
 
+/* NFS lacks RENAME_NOREPLACE, and FAT lacks links. */
+static int take_free_name(const struct new_file *f)
+{
+	const int res = linkat(f->at, f->temporary, f->at, f->path, 0);
+
+	if (!res || errno != EPERM)
+		return res;
+	return renameat2(f->at, f->temporary, f->at, f->path, RENAME_NOREPLACE);
+}
+
 int file_commit(struct new_file *f, enum file_flags flags)
 {
 	bool sync = !(flags & FILE_NO_SYNC), exclusive = flags & FILE_EXCLUSIVE;
@@ -86,7 +96,7 @@ int file_commit(struct new_file *f, enum file_flags flags)
 	if (fclose(f->out) && !err)
 		err = -errno;
 	if (!err)
-		err = finish_change(exclusive ? linkat(f->at, f->temporary, f->at, f->path, 0)
+		err = finish_change(exclusive ? take_free_name(f)
 					      : renameat(f->at, f->temporary, f->at, f->path),
 				    f->at, f->path, sync, &f->visible);
 	if (err || exclusive)

@@ -18,5 +18,6 @@ foreach name, scenarios : {'serve': ['requests', 'failover', 'sharing', 'damaged
 endforeach
 test('service-idle_volumes_cost_etcd_nothing', find_program('idle_volumes_cost_etcd_nothing'), args: [xbd, xbdd],
     suite: slow_unit, timeout: 240)
+test('backup-images', find_program('backups_become_images'), args: [xbd, xbdd], suite: 'unit', timeout: 180)
 test('backup-runs_recover_from_faults', find_program('backups_recover_from_faults'), args: [xbd, xbdd], suite: slow_unit,
     timeout: 240)

@@ -71,9 +71,11 @@ static int add_schedule(struct cli *c, const struct group_names *volumes,
 	cli_print(c, "volume %s", volumes->at[0]);
 	if (b.n > 1)
 		cli_print(c, ", in a group of %u", b.n);
-	cli_print(c, ": host %s writes a backup to %s every %s, and keeps %u chain%s of %u\n",
-		  b.host, b.folder, SCHEDULE_TEXT(b.every_s), b.retain, PLURAL(b.retain),
-		  b.full_every);
+	cli_print(c, ": host %s writes a backup to %s every %s, and keeps %u chain%s of %u", b.host,
+		  b.folder, SCHEDULE_TEXT(b.every_s), b.retain, PLURAL(b.retain), b.full_every);
+	if (b.retain_s)
+		cli_print(c, ", to cover %s", SCHEDULE_TEXT(b.retain_s));
+	cli_print(c, "\n");
 	PACK_ITEM(list, "{s:s, s:s, s:s}", "volume", volumes->at[0], "folder", b.folder, "host",
 		  b.host);
 	return 0;
@@ -99,14 +101,14 @@ int cmd_backup_add(struct cli *c)
 	struct backup_request r = {.directory = cmd_opt(&c->line, "to"),
 				   .full_every =
 					   (uint32_t)cmd_opt_number(&c->line, "full-every", 0),
-				   .retain = (uint32_t)cmd_opt_number(&c->line, "retain", 0),
 				   .at_s = cmd_opt(&c->line, "at") ? &at_s : NULL,
 				   .limit = cmd_opt(&c->line, "limit") ? &limit : NULL};
 	json_auto_t *list = json_array();
 	struct group_names volumes;
 	int err;
 
-	if (cli_read_interval(c, &r.every_s) || read_time_of_day(c, &at_s))
+	if (cli_read_interval(c, &r.every_s) || read_time_of_day(c, &at_s) ||
+	    cli_read_retention(c, BACKUP_CHAINS_MAX, &r.retain, &r.retain_s))
 		return CMD_USAGE;
 	if (r.every_s && r.every_s < EVERY_MIN_S)
 		return cli_usage(c, "--every: must be at least 1m");
@@ -238,7 +240,7 @@ static void add_row(struct out *table, const struct meta_backup *b, const json_t
 {
 	OUT_ROW(table, NAMES_TEXT(json_object_get(o, "volumes")), b->host,
 		SCHEDULE_TEXT(b->every_s), FORMAT("%02u:%02u", b->at_s / 3600, b->at_s / 60 % 60),
-		NUMBER(b->full_every), NUMBER(b->retain),
+		NUMBER(b->full_every), b->retain_s ? SCHEDULE_TEXT(b->retain_s) : NUMBER(b->retain),
 		TIME_CELL(json_integer_value(json_object_get(o, "newest"))), get_text(o, "state"),
 		b->folder);
 }

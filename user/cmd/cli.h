@@ -68,6 +68,8 @@ json_t *plan_json(const struct balance *b);
 struct group_names;
 int cli_read_volumes(struct cli *c, struct group_names *out);
 int cli_read_interval(struct cli *c, uint32_t *seconds);
+/* --retain, as a number up to `max` or as a time. The other one becomes 0. */
+int cli_read_retention(struct cli *c, uint32_t max, uint32_t *count, uint32_t *seconds);
 /* Prints a note if no manager runs. */
 void cli_check_manager(struct cli *c, const char *consequence);
 

@@ -279,8 +279,9 @@ static const struct cmd_opt opts_snapshot_list[] = {
 
 static const struct cmd_opt opts_snapshot_schedule[] = {
 	OPTION("every", "INTERVAL", OPT_TEXT, "time between snapshots, such as 15m, 1h, 1d or 1w"),
-	OPTION("retain", "N", OPT_NUMBER, "number of this schedule's snapshots to keep", .min = 1,
-	       .max = 4095),
+	OPTION("retain", "N|TIME", OPT_TEXT,
+	       "number of this schedule's snapshots to keep, or the time that they cover, such as "
+	       "30d"),
 	{NULL},
 };
 

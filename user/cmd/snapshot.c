@@ -3,9 +3,13 @@
 #include "base/time.h"
 #include "control/claim.h"
 #include "ops/snapshot/schedule.h"
+#include "ops/snapshot_limits.h"
 #include "control/query/view_plan.h"
 #include "cmd/cli.h"
 #include "control/meta/schedules.h"
+#include "proto/history.h"
+
+#define RETAIN_MAX (XBD_SNAPSHOTS_MAX - 1u)
 
 static int parse_snapshot(struct cli *c, const char *text, char volume[XBD_NAME_MAX + 1],
 			  char name[XBD_NAME_MAX + 1])
@@ -50,6 +54,23 @@ int cli_read_interval(struct cli *c, uint32_t *seconds)
 	return cli_usage(
 		c, "--every: \"%s\" is not an interval of up to a year, such as 15m, 1h, 1d or 1w",
 		every);
+}
+
+int cli_read_retention(struct cli *c, uint32_t max, uint32_t *count, uint32_t *seconds)
+{
+	const char *text = cmd_opt(&c->line, "retain");
+	uint64_t n = 0, time_s = 0;
+
+	if (text && text_number(text, 1, max, &n, NULL, 0) &&
+	    (!strpbrk(text, "smhdwSMHDW") ||
+	     text_time(text, 1000, 1, UINT32_MAX, &time_s, NULL, 0)))
+		return cli_usage(c,
+				 "--retain: \"%s\" is neither a number from 1 to %u nor a time, "
+				 "such as 36h, 30d or 8w",
+				 text, max);
+	*count = (uint32_t)n;
+	*seconds = (uint32_t)time_s;
+	return 0;
 }
 
 void cli_check_manager(struct cli *c, const char *consequence)
@@ -200,15 +221,23 @@ static int print_schedules(struct cli *c, const struct group_names *volumes,
 
 int cmd_snapshot_schedule(struct cli *c)
 {
-	uint32_t retain = (uint32_t)cmd_opt_number(&c->line, "retain", 0), every_s;
+	uint32_t retain = 0, retain_s = 0, every_s;
 	struct meta_schedules now[XBD_GROUP_MAX] = {0};
 	struct group_names volumes;
 	int err = 0;
 
-	if (cli_read_interval(c, &every_s) || cli_read_volumes(c, &volumes))
+	if (cli_read_interval(c, &every_s) || cli_read_volumes(c, &volumes) ||
+	    cli_read_retention(c, RETAIN_MAX, &retain, &retain_s))
 		return CMD_USAGE;
-	if (!every_s != !retain)
+	if (!every_s != !(retain || retain_s))
 		return cli_usage(c, "give --every with --retain");
+	if (retain_s && retain_s < every_s)
+		return cli_usage(c, RETAIN_TOO_SHORT);
+	if (retain_s > (uint64_t)(RETAIN_MAX - 1) * every_s)
+		return cli_usage(c, "--retain: that takes more than %u snapshots: raise --every",
+				 RETAIN_MAX);
+	if (retain_s) /* the oldest one is at least that old */
+		retain = (retain_s - 1) / every_s + 2;
 	if (every_s)
 		err = schedule_set(&c->cluster, &volumes, every_s, retain, now);
 	for (unsigned i = 0; !err && !every_s && i < volumes.n; i++) {

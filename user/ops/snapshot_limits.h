@@ -28,4 +28,7 @@ uint32_t limits_count_retained(const struct meta_schedules *all);
 int limits_check_retention(struct cluster *cl, const char *volume, uint32_t by_schedules,
 			   uint32_t by_mirror);
 
+#define RETAIN_TOO_SHORT                                                                           \
+	"--retain: that is less than --every; m means minutes, so give months in days"
+
 #endif

@@ -15,6 +15,7 @@ static const struct meta_field schedule_fields[] = {
 	{"at_s", META_AT(meta_backup, at_s)},
 	{"full_every", META_AT(meta_backup, full_every), .min = 1},
 	{"retain", META_AT(meta_backup, retain), .min = 1},
+	{"retain_s", META_AT(meta_backup, retain_s), META_OPTIONAL},
 	{"limit", META_AT(meta_backup, limit)},
 	{"since", META_AT(meta_backup, since)},
 	{"volumes", META_LIST(meta_backup, at, n), .min = 1},

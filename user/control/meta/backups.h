@@ -17,6 +17,7 @@ struct meta_backup {
 	char host[XBD_NAME_MAX + 1];  /* whose timer runs it */
 	uint32_t every_s, at_s;	      /* due at at_s + N * every_s, in that host's local time */
 	uint32_t full_every, retain;  /* backups in a chain; chains */
+	uint32_t retain_s;	      /* the time from which `retain` follows; 0 = none */
 	uint64_t limit;		      /* bytes per second; 0 = none */
 	uint64_t since;		      /* seconds since 1970 */
 	unsigned n;

@@ -174,12 +174,13 @@ json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes
 
 	FOR_EACH (v, *volumes)
 		json_array_append_new(names, json_string((*v)->name));
-	return json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:s?}", "volumes",
-			 names, "folder", b->folder, "host", b->host, "every_s",
+	return json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:s?, s:o*}",
+			 "volumes", names, "folder", b->folder, "host", b->host, "every_s",
 			 (json_int_t)b->every_s, "at_s", (json_int_t)b->at_s, "full_every",
 			 (json_int_t)b->full_every, "retain", (json_int_t)b->retain, "limit",
 			 (json_int_t)b->limit, "state", backup_state_word(state, now), "newest",
-			 describe_newest(state), "error", backup_explain_failure(state));
+			 describe_newest(state), "error", backup_explain_failure(state), "retain_s",
+			 b->retain_s ? json_integer(b->retain_s) : NULL);
 }
 
 json_t *backups_describe_volumes(struct cluster *cl, uint64_t now)

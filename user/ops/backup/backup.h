@@ -19,10 +19,13 @@
 #include "ops/snapshot/group.h"
 #include "ops/volume/request.h"
 
+#define BACKUP_CHAINS_MAX 1000u
+
 /* 0 or NULL = unchanged, or the default for a new schedule. */
 struct backup_request {
 	const char *directory;
-	uint32_t every_s, full_every, retain;
+	uint32_t every_s, full_every;
+	uint32_t retain, retain_s; /* at most one */
 	const uint32_t *at_s;
 	const uint64_t *limit;
 };

@@ -245,7 +245,7 @@ static int prepare_folder(struct edit *e, struct meta_backup *b)
 					   : folder_create(&f, &b->owner);
 }
 
-static void apply_options(struct cluster *cl, const struct backup_request *r, struct meta_backup *b)
+static int apply_options(struct cluster *cl, const struct backup_request *r, struct meta_backup *b)
 {
 	b->every_s = r->every_s ?: b->every_s ?: DEFAULT_EVERY_S;
 	b->full_every = r->full_every ?: b->full_every ?: DEFAULT_FULL_EVERY;
@@ -253,13 +253,24 @@ static void apply_options(struct cluster *cl, const struct backup_request *r, st
 	b->at_s = r->at_s ? *r->at_s : b->at_s;
 	b->limit = r->limit ? *r->limit : b->limit;
 	event_name_host(cl->conf, b->host);
+	b->retain_s = r->retain ? 0 : r->retain_s ?: b->retain_s;
+	if (!b->retain_s)
+		return 0;
+	if (r->retain_s && r->retain_s < b->every_s)
+		return cluster_fail(cl, -EDOM, RETAIN_TOO_SHORT);
+	b->retain = series_count_chains(b->retain_s, b->full_every, b->every_s);
+	if (b->retain <= BACKUP_CHAINS_MAX)
+		return 0;
+	return cluster_fail(cl, -EDOM,
+			    "--retain: that time takes more than %u chains: raise --full-every",
+			    BACKUP_CHAINS_MAX);
 }
 
 static bool is_same_schedule(const struct meta_backup *a, const struct meta_backup *b)
 {
 	return uuid_equal(&a->id, &b->id) && a->n == b->n && !strcmp(a->host, b->host) &&
 	       a->every_s == b->every_s && a->at_s == b->at_s && a->full_every == b->full_every &&
-	       a->retain == b->retain && a->limit == b->limit;
+	       a->retain == b->retain && a->retain_s == b->retain_s && a->limit == b->limit;
 }
 
 static int append_schedule(struct edit *e, const struct meta_backup *b)
@@ -286,8 +297,7 @@ static int add_schedule(struct edit *e)
 	*b = old ? *old : (struct meta_backup){0};
 	FOR_EACH (v, e->named)
 		err = err ?: add_volume(e, b, *v);
-	apply_options(e->cl, e->request, b);
-	err = err ?: prepare_folder(e, b);
+	err = err ?: apply_options(e->cl, e->request, b) ?: prepare_folder(e, b);
 	if (err || (old && is_same_schedule(old, b)))
 		return err;
 	if (old && uuid_equal(&old->id, &b->id)) {

@@ -61,6 +61,13 @@ struct retention series_plan_retention(uint32_t retain, uint32_t full_every, uin
 	return (struct retention){retain, age_s ? (uint64_t)age_s - every_s / 2 : 0};
 }
 
+/* The newest chain may have only just begun. */
+uint32_t series_count_chains(uint32_t time_s, uint32_t full_every, uint32_t every_s)
+{
+	XBD_ASSERT(time_s && full_every && every_s);
+	return (uint32_t)((time_s - 1) / ((uint64_t)full_every * every_s)) + 2;
+}
+
 static bool has_enough_chains(const struct series *s, const struct backup *b,
 			      const struct xbd_uuid *volume, struct retention r)
 {

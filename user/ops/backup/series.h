@@ -62,6 +62,8 @@ struct retention {
 
 /* What `retain` chains cover if all of them are of full length. */
 struct retention series_plan_retention(uint32_t retain, uint32_t full_every, uint32_t every_s);
+/* The fewest chains that always cover this time. */
+uint32_t series_count_chains(uint32_t time_s, uint32_t full_every, uint32_t every_s);
 /*
  * Its volumes are known, each is in enough later full backups without known damage, and no restore
  * needs it.

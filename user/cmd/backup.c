@@ -245,6 +245,13 @@ static void add_row(struct out *table, const struct meta_backup *b, const json_t
 		b->folder);
 }
 
+static void print_remark(struct cli *c, const json_t *schedule, const char *key)
+{
+	if (*get_text(schedule, key))
+		cli_print(c, "backup of %s: %s\n", NAMES_TEXT(json_object_get(schedule, "volumes")),
+			  get_text(schedule, key));
+}
+
 int cmd_backup_list(struct cli *c)
 {
 	struct cluster *cl = &c->cluster;
@@ -273,10 +280,10 @@ int cmd_backup_list(struct cli *c)
 			add_row(table, b, o);
 	}
 	cli_table(c, table);
-	FOR_ITEMS (o, list)
-		if (*get_text(o, "error"))
-			cli_print(c, "backup of %s: %s\n",
-				  NAMES_TEXT(json_object_get(o, "volumes")), get_text(o, "error"));
+	FOR_ITEMS (o, list) {
+		print_remark(c, o, "error");
+		print_remark(c, o, "progress");
+	}
 	if (!json_array_size(list))
 		cli_print(c, "no schedules; add one with \"xbd backup add\"\n");
 	return cli_pack(c, "{s:o}", "schedules", list);

@@ -46,7 +46,7 @@ static struct lock_holder_options name_restore_lock(const char *temporary)
 	return o;
 }
 
-static const char *find_holder(struct lock_holder_options lock, const json_t *claims,
+static const json_t *find_lock(struct lock_holder_options lock, const json_t *claims,
 			       const char *except)
 {
 	const char *name;
@@ -56,9 +56,17 @@ static const char *find_holder(struct lock_holder_options lock, const json_t *cl
 	{
 		if (!strncmp(name, lock.stem[0], strlen(lock.stem[0])) &&
 		    (!except || strcmp(get_text(o, "host"), except)))
-			return get_text(o, "host");
+			return o;
 	}
 	return NULL;
+}
+
+static const char *find_holder(struct lock_holder_options lock, const json_t *claims,
+			       const char *except)
+{
+	const json_t *o = find_lock(lock, claims, except);
+
+	return o ? get_text(o, "host") : NULL;
 }
 
 const char *backup_find_runner(const struct meta_backup *b, const json_t *claims,
@@ -79,18 +87,20 @@ struct backup_state backup_read_state(const struct meta_backup *b,
 	const struct meta_intent *i = meta_intents_find(intents, INTENT_RUNS, &b->id);
 	const struct intent_runs *runs = i ? &i->runs : &none;
 
-	return (struct backup_state){.host = b->host,
-				     .folder = b->folder,
-				     .runner = backup_find_runner(b, claims, NULL),
-				     .error = runs->why,
-				     .since = b->since,
-				     .newest = runs->newest,
-				     .started = runs->started,
-				     .failures = runs->failures,
-				     .every_s = b->every_s,
-				     .at_s = b->at_s,
-				     .saved = runs->contents,
-				     .stock = runs->stock};
+	return (struct backup_state){
+		.host = b->host,
+		.folder = b->folder,
+		.runner = backup_find_runner(b, claims, NULL),
+		.progress = get_text(find_lock(name_lock(b), claims, NULL), "progress"),
+		.error = runs->why,
+		.since = b->since,
+		.newest = runs->newest,
+		.started = runs->started,
+		.failures = runs->failures,
+		.every_s = b->every_s,
+		.at_s = b->at_s,
+		.saved = runs->contents,
+		.stock = runs->stock};
 }
 
 struct backup_contents backup_read_contents(struct cluster *cl, const struct nodes *nodes,
@@ -131,19 +141,25 @@ bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_
 	return *last && strcmp(last, UUID_TEXT(&v->uuid)) && !meta_backups_find(all, &v->uuid);
 }
 
+int backup_announce_progress(struct lock_holder *h, const char *host, const char *progress)
+{
+	json_auto_t *o = json_pack("{s:s, s:s*}", "host", host, "progress", progress);
+	char *text = json_dumps(o, JSON_COMPACT);
+	const int err = h && text ? lock_holder_set(h, text) : -ENOMEM;
+
+	free(text);
+	return err;
+}
+
 /* A thread renews the lock, because a file server may block the caller for long. */
 static int announce(struct cluster *cl, struct lock_holder_options lock, const char *host,
 		    struct lock_holder **out)
 {
-	json_auto_t *o = json_pack("{s:s}", "host", host);
-	char *text = json_dumps(o, JSON_COMPACT);
-	int err = -ENOMEM;
+	int err;
 
 	*out = lock_holder_new(
 		lock_keeper_new(cl->conf, &(struct lock_keeper_options){.end_ms = END_MS}), &lock);
-	if (*out && text)
-		err = lock_holder_set(*out, text);
-	free(text);
+	err = backup_announce_progress(*out, host, NULL);
 	if (err)
 		return cluster_fail(cl, system_error(err), "cannot start a thread: %s",
 				    xbd_strerror(err));
@@ -174,13 +190,14 @@ json_t *backup_describe(const struct meta_backup *b, const struct backup_volumes
 
 	FOR_EACH (v, *volumes)
 		json_array_append_new(names, json_string((*v)->name));
-	return json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:s?, s:o*}",
+	return json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:s?, s:o*, s:s*}",
 			 "volumes", names, "folder", b->folder, "host", b->host, "every_s",
 			 (json_int_t)b->every_s, "at_s", (json_int_t)b->at_s, "full_every",
 			 (json_int_t)b->full_every, "retain", (json_int_t)b->retain, "limit",
 			 (json_int_t)b->limit, "state", backup_state_word(state, now), "newest",
 			 describe_newest(state), "error", backup_explain_failure(state), "retain_s",
-			 b->retain_s ? json_integer(b->retain_s) : NULL);
+			 b->retain_s ? json_integer(b->retain_s) : NULL, "progress",
+			 *state->progress ? state->progress : NULL);
 }
 
 json_t *backups_describe_volumes(struct cluster *cl, uint64_t now)

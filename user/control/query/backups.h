@@ -38,7 +38,9 @@ bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_
 /* Shows a run as in progress, until lock_holder_free. That follows in any case. */
 int backup_announce_run(struct cluster *cl, const struct meta_backup *b, const char *host,
 			struct lock_holder **out);
-/* The same for a restore, by the name of its temporary volume. */
+/* Adds a text for "xbd backup list" on any host. It does not wait. */
+int backup_announce_progress(struct lock_holder *h, const char *host, const char *progress);
+/* Shows a restore, by the name of its temporary volume. */
 int backup_announce_restore(struct cluster *cl, const char *temporary, const char *host,
 			    struct lock_holder **out);
 const char *backup_find_restorer(const char *temporary, const json_t *claims);

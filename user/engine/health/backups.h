@@ -28,12 +28,13 @@ struct backup_stock {
 /* Times are seconds since 1970. The texts are borrowed. */
 struct backup_state {
 	const char *volume, *host, *folder;
-	const char *runner; /* the host on which a run is in progress, or NULL */
-	const char *error;  /* of the last run that has reported one, or "" */
-	uint64_t since;	    /* of the schedule */
-	uint64_t newest;    /* 0 = there is no backup */
-	uint64_t started;   /* of the last run */
-	uint64_t failures;  /* in a row, including a run in progress */
+	const char *runner;   /* the host on which a run is in progress, or NULL */
+	const char *progress; /* of that run, or "" */
+	const char *error;    /* of the last run that has reported one, or "" */
+	uint64_t since;	      /* of the schedule */
+	uint64_t newest;      /* 0 = there is no backup */
+	uint64_t started;     /* of the last run */
+	uint64_t failures;    /* in a row, including a run in progress */
 	uint32_t every_s, at_s;
 	struct backup_contents saved, present; /* of the newest backup, and of the volumes */
 	struct backup_stock stock;

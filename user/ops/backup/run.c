@@ -7,6 +7,7 @@
 #include "control/commit/events.h"
 #include "control/query/copies.h"
 #include "ops/backup/backup.h"
+#include "ops/backup/progress.h"
 #include "ops/backup/snapshots.h"
 #include "ops/stream/stream.h"
 #include "sys/io/file.h"
@@ -26,6 +27,7 @@ struct run {
 	bool is_locked;
 	struct lock_holder *announcement;
 	struct meta_intent state;
+	struct backup_progress progress; /* of the stream that is being written */
 };
 
 static void run_free(struct run *r)
@@ -262,15 +264,32 @@ static int explain_failure(struct run *r, const struct transfer *t, const struct
 	return cluster_restore_failure(r->cl, &first);
 }
 
+static int report_progress(struct transfer *t)
+{
+	struct run *r = t->ctx;
+	const char *text = backup_progress_update(&r->progress, t->stream.bytes);
+
+	if (text) {
+		cluster_note(r->cl, "volume %s: %s", t->volume, text);
+		(void)backup_announce_progress(r->announcement, r->host, text);
+	}
+	return 0;
+}
+
 static int write_stream(struct run *r, const struct backup *b, const struct backup *base,
 			struct backup_file *file)
 {
-	struct transfer t = {r->cl, file->volume, folder_open_stream(&r->folder, b, file, O_WRONLY),
-			     .limit = r->schedule.limit};
+	struct transfer t = {r->cl,
+			     file->volume,
+			     folder_open_stream(&r->folder, b, file, O_WRONLY),
+			     report_progress,
+			     .limit = r->schedule.limit,
+			     .ctx = r};
 	int err, unsynced;
 
 	if (t.fd < 0)
 		return t.fd;
+	r->progress = (struct backup_progress){base ? 0 : file->data_bytes};
 	err = stream_init(&t.stream)
 		      ? cluster_fail_memory(r->cl)
 		      : stream_send(&t, BACKUP_SNAPSHOT(b), base ? BACKUP_SNAPSHOT(base) : NULL, 0);
@@ -297,6 +316,9 @@ static int write_backup(struct run *r, bool is_full, struct backup *b)
 		memcpy(b->base, base->name, sizeof(b->base));
 	FOR_EACH (file, *b)
 		err = err ?: write_stream(r, b, base, file);
+	if (!err && *r->progress.text)
+		(void)backup_announce_progress(r->announcement, r->host,
+					       "checking what was written");
 	return err ?: folder_commit(&r->folder, b);
 }
 

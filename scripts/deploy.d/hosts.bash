@@ -95,7 +95,7 @@ check_stores() {
 	stores=$(fact "$1" store | xargs)
 	[[ -n $stores && -z $(fact "$1" cluster) ]] || return 0
 	if [[ $2 = 0 && -z $(fact "$1" unfinished) ]]; then
-		unfit "$1" "$stores has an xbd store: name a host of its cluster too, see \"xbd cluster init --adopt\", or erase it"
+		unfit "$1" "$stores has an xbd store: name a host of its cluster too, see \"xbd cluster init --adopt\", or erase it with \"blkdiscard -z -l 1M DISK\""
 	elif [ -n "$(fact "$1" overwrites)" ]; then
 		unfit "$1" "$stores has an xbd store: add the disks that need --force in a second run"
 	fi

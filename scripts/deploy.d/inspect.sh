@@ -69,6 +69,8 @@ check_membership() {
 		has_joined || echo unfinished=1
 	elif [ -d /etc/xbd/cluster ]; then
 		echo unfinished=1
+		[ ! -e /etc/xbd/cluster/roster.json ] || command -v xbd >/dev/null || echo purged=1
+		[ ! -e /etc/xbd/cluster/purged ] || echo purged=1
 	elif [ -e /etc/xbd/key ]; then
 		problem "its cluster was set up by hand: convert it with \"xbd cluster init\", or delete /etc/xbd/key"
 	fi

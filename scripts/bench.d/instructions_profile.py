@@ -57,8 +57,8 @@ def process_symbols(maps: str, build: str) -> Symbols:
             symbols += [(begin, f"library: {name}"), (end - 1, "library: other processes")]
         elif int(offset, 16) == 0:
             listing = run("nm", "--defined-only", os.path.join(build, "user/cmd", name)).splitlines()
-            symbols += [(begin + int(address, 16), "xbd: " + function.split(".")[0])
-                        for address, kind, function in map(str.split, listing) if kind in "tT"]
+            symbols += [(begin + int(address, 16), "xbd: " + function[0].split(".")[0])
+                        for address, kind, *function in map(str.split, listing) if kind in "tT"]
     return symbols
 
 

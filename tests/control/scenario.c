@@ -168,6 +168,14 @@ static unsigned add_obstacle(unsigned dead)
 	return 0;
 }
 
+/* By W3_RESTART, as it was not opened since another node crashed. Only an operator may end that. */
+static bool awaits_node(const char *volume)
+{
+	const struct command *c = command_run(format("volume info %s", volume));
+
+	return strstr(c->process->output[0].bytes ?: "", "VOLUME_AWAITS_NODE");
+}
+
 /* A node of the healthy cluster dies. Whatever is in their way, the managers heal what they can. */
 static void check_healing(void)
 {
@@ -179,9 +187,13 @@ static void check_healing(void)
 	trace("FAULT: %s is down until its replicas are replaced", world.machine[dead].name);
 	count_coverage(FAULT_lasting);
 	process_kill(world.machine[dead].daemon, SIGKILL);
-	for (uint64_t begin = world.now; (volume = find_unhealed(usable)); task_sleep(2 * NS_S))
-		if (world.now > begin + HEALING_LIMIT_NS)
+	for (uint64_t begin = world.now; (volume = find_unhealed(usable)); task_sleep(2 * NS_S)) {
+		if (world.now <= begin + HEALING_LIMIT_NS)
+			continue;
+		if (!awaits_node(volume))
 			violation("not-healed", "volume %s lacks a replica", volume);
+		break;
+	}
 	faults_end();
 	operator_recover();
 }

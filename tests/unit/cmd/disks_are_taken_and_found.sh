@@ -83,7 +83,7 @@ link=/dev/disk/by-id/nvme-MODEL_SERIAL
 ln -s "../../${ours#/dev/}" $link
 "${xbd[@]}" node join "$ours" --force --listen 127.0.0.1 >"$dir/out" 2>&1 # it finds no systemd
 grep -q $link "$dir/node/host-0.conf" || fail "the node is not set up"
-[ -z "$(wipefs --no-act --force "$ours")" ] || fail "a signature is left"
+[ "$(wipefs --no-act --force --noheadings -O LABEL "$ours")" = xbd-store ] || fail "it has other signatures than the store's"
 ! has_partition 1 || fail "a partition is left"
 
 ln -sfn "../../${other#/dev/}" $link

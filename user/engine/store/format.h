@@ -2,7 +2,8 @@
 /*
  * The bytes of a store on disk, formats 2 to 9. Little endian, everything in units of 4 KiB.
  *
- *   zone S  superblock, 4 copies: at 0, 256 KiB, 512 KiB and in the last 4 KiB
+ *   zone S  superblock, 4 copies: at 0, 256 KiB, 512 KiB and in the last 4 KiB; at 32 KiB, a
+ *           signature for other programs, which the store never reads
  *   zone H  shard pages: shards_max pages, then all of them again (second copy)
  *   zone W  journal: a ring of journal blocks
  *   zone V  stamps (ondisk/stamps.h), on both sides of zone W; an older store takes it from there

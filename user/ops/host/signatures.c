@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <linux/blkpg.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -13,6 +14,7 @@
 
 #include "base/guard.h"
 #include "base/minmax.h"
+#include "ops/host/marker.h"
 #include "ops/host/tree.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
@@ -106,10 +108,28 @@ static blkid_probe start_probe(int fd, enum signatures_kind kind)
 	return p;
 }
 
+static bool has_value(blkid_probe p, const char *name, const char *value)
+{
+	const char *found;
+
+	return !blkid_probe_lookup_value(p, name, &found, NULL) && !strcmp(found, value);
+}
+
+/* The marker of a store whose first superblock is damaged must not make it a foreign disk. */
+static int probe_past_marker(blkid_probe p, enum signatures_kind kind)
+{
+	const int res = blkid_do_probe(p);
+
+	if (!res && kind == SIGNATURES_INTACT && has_value(p, "TYPE", MARKER_TYPE) &&
+	    has_value(p, "LABEL", MARKER_LABEL))
+		return blkid_do_probe(p);
+	return res;
+}
+
 int signatures_find(int fd, enum signatures_kind kind, char *what, size_t size)
 {
 	blkid_probe p = start_probe(fd, kind);
-	int res = p ? blkid_do_probe(p) : -1;
+	int res = p ? probe_past_marker(p, kind) : -1;
 	struct partitions parts;
 	const char *type = "unknown";
 

@@ -12,6 +12,7 @@
 #include "engine/store/recovery/format.h"
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
+#include "ops/host/marker.h"
 #include "ops/host/prewrite.h"
 #include "ops/host/signatures.h"
 #include "ops/setup/offline.h"
@@ -148,6 +149,18 @@ static int wipe_disk(struct init *in, const struct offline *o)
 	return err ? FILE_FAIL(in->cl->why, err, "erase the signatures of", in->path) : 0;
 }
 
+static int mark_disk(struct init *in, const struct offline *o)
+{
+	const int fd = open(in->path, O_WRONLY | O_CLOEXEC);
+	int err;
+
+	if (fd < 0)
+		return FILE_FAIL(in->cl->why, -errno, "open", in->path);
+	err = is_locked_disk(fd, o) ? marker_write(fd) : -ESTALE;
+	close(fd);
+	return err ? FILE_FAIL(in->cl->why, err, "write", in->path) : 0;
+}
+
 static int format_disk(struct init *in, struct offline *o)
 {
 	struct store_info info;
@@ -210,7 +223,7 @@ static int run_format(struct init *in)
 	else if (err)
 		err = cluster_fail(in->cl, err, "%s", why);
 	else
-		err = format_disk(in, &o) ?: prewrite_store(in);
+		err = format_disk(in, &o) ?: mark_disk(in, &o) ?: prewrite_store(in);
 	offline_free(&o);
 	return err;
 }

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "ops/host/content.h"
+#include "ops/host/marker.h"
 #include "ops/host/signatures.h"
 
 #define SIZE (64 << 20)
@@ -81,11 +82,26 @@ static void the_disk_of_a_running_guest_is_not_wiped(void **state)
 	close(fd);
 }
 
+static void the_marker_shows_to_others_and_hides_no_store(void **state)
+{
+	int fd = make_disk();
+
+	unlink(path);
+	assert_int_equal(marker_write(fd), 0);
+	assert_int_equal(signatures_find(fd, SIGNATURES_ALL, what, sizeof(what)), 1);
+	assert_string_equal(what, MARKER_TYPE);
+	assert_int_equal(signatures_find(fd, SIGNATURES_INTACT, what, sizeof(what)), 0);
+	assert_int_equal(signatures_wipe(fd), 0);
+	assert_int_equal(content_find(fd, what, sizeof(what)), CONTENT_NONE);
+	close(fd);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_is_found_and_all_are_wiped),
 		cmocka_unit_test(the_disk_of_a_running_guest_is_not_wiped),
+		cmocka_unit_test(the_marker_shows_to_others_and_hides_no_store),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,6 +17,7 @@
 #include "control/query/view_plan.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
+#include "serve/device/holders.h"
 #include "serve/device/map.h"
 #include "sys/io/file.h"
 
@@ -343,6 +344,21 @@ static int check_name(struct cli *c, const char *text)
 		       : 0;
 }
 
+static int sync_device(struct cli *c)
+{
+	char mark[PATH_MAX];
+	struct mapped_device d;
+	const int err = device_list(c->line.arg[0], &d, 1) ? holders_sync(&d) : 0;
+
+	if (err)
+		return cli_error(c, system_error(err),
+				 "cannot sync the file systems on /dev/%s: %s", d.name,
+				 strerror(-err));
+	snprintf(mark, sizeof(mark), HOLDERS_SYNC_MARK, c->conf.run_dir, c->line.arg[0]);
+	(void)unlink(mark);
+	return CMD_OK;
+}
+
 /* --again is for systemd: it does what an export without root cannot do for its device. */
 int cmd_map(struct cli *c)
 {
@@ -359,6 +375,8 @@ int cmd_map(struct cli *c)
 		return list_devices(c);
 	if (check_name(c, c->line.arg[0]))
 		return CMD_FAILED;
+	if (cmd_opt(&c->line, "sync"))
+		return sync_device(c);
 	if (cli_read_sector_size(c, &sector_size))
 		return CMD_USAGE;
 	if (cmd_opt(&c->line, "take-over") && (again || is_shared || cmd_opt(&c->line, "wait")))

@@ -16,6 +16,7 @@ static const struct cmd_opt opts_map[] = {
 	FLAG("guest", "as --shared and --no-probe, but with ublk"),
 	FLAG("take-over", "with the export service: fence a host that has the volume"),
 	FLAG("again", "only reconnect an existing device to a restarted export; do not create one"),
+	FLAG("sync", "only sync the file systems on an existing device, as before each snapshot"),
 	FLAG("wait", "wait until this host serves the volume; a standby gets it if its owner does "
 		     "not use it"),
 	{NULL},

@@ -174,10 +174,18 @@ static json_t *steer_group(struct volume *vol, const struct request_kind *k,
 	return describe_change(vol, k, c);
 }
 
+static int sync_host(struct volume *vol, const json_t *req, const struct ledger_change *c)
+{
+	const json_int_t ms = json_integer_value(json_object_get(req, "sync_ms"));
+
+	return ms > 0 && vol->ops->sync ? vol->ops->sync(vol->ctx, &c->id, (uint64_t)ms) : 0;
+}
+
 static json_t *submit_change(struct volume *vol, const struct request_kind *k, const json_t *req)
 {
 	struct ledger_change *c = calloc(1, k->kind->size);
 	json_t *reply, *phase = json_object_get(req, "phase");
+	int unsynced = 0;
 
 	if (!c)
 		return NULL;
@@ -185,10 +193,14 @@ static json_t *submit_change(struct volume *vol, const struct request_kind *k, c
 	loop_update_clock(vol->loop);
 	if (xbd_uuid_parse(get_text(req, "id"), &c->id) || (k->parse && !k->parse(req, c)))
 		reply = json_pack("{s:s}", "error", "the request is not valid");
+	else if ((unsynced = sync_host(vol, req, c)) == -EINPROGRESS)
+		reply = json_pack("{s:b}", "done", false);
 	else if (phase)
 		reply = steer_group(vol, k, c, (enum group_phase)json_integer_value(phase));
 	else
 		reply = describe_change(vol, k, ledger_submit(vol->ledger, volume_now(vol), c));
+	if (unsynced == -ETIMEDOUT)
+		json_object_set_new(reply, "unsynced", json_true());
 	volume_wake(vol);
 	free(c);
 	return reply;

@@ -117,6 +117,9 @@ struct volume_ops {
 	bool (*is_status_ready)(void *ctx);
 	/* Cheap: may add_status report a device that serves no I/O? May be NULL. */
 	bool (*is_stalled)(void *ctx);
+	/* Before the snapshot `id`: has the host write back what it caches of the volume. Called
+	 * while it returns -EINPROGRESS, which ends after `ms` with -ETIMEDOUT. May be NULL. */
+	int (*sync)(void *ctx, const struct xbd_uuid *id, uint64_t ms);
 	/* Answers the command "frontend", like struct admin_handler. May be NULL. */
 	json_t *(*control)(void *ctx, const json_t *req);
 

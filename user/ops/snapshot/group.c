@@ -71,8 +71,9 @@ static json_t *describe_snapshot(const struct group_snapshot *s, unsigned index)
 {
 	const struct xbd_uuid id = xbd_group_snapshot(s->id, index);
 
-	return json_pack("{s:s, s:s, s:I, s:b}", "id", UUID_TEXT(&id), "name", s->names.at[index],
-			 "time_ns", (json_int_t)s->time_ns, "scheduled", s->is_scheduled);
+	return json_pack("{s:s, s:s, s:I, s:b, s:i}", "id", UUID_TEXT(&id), "name",
+			 s->names.at[index], "time_ns", (json_int_t)s->time_ns, "scheduled",
+			 s->is_scheduled, "sync_ms", s->sync_ms);
 }
 
 static int run_phase(const struct owner_request *all, unsigned n, enum group_phase phase)
@@ -169,6 +170,7 @@ int group_take_snapshot(struct group *g, struct group_snapshot *s)
 {
 	int err = 0;
 
+	s->sync_ms = g->n > 1 ? GROUP_SYNC_MS : SNAPSHOT_SYNC_MS;
 	pending_settle(g->cl, NULL);
 	for (unsigned i = 0; !err && i < g->n; i++)
 		err = check_name(&g->at[i], s->names.at[i]);

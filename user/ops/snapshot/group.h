@@ -31,6 +31,7 @@ struct group_snapshot {
 	struct xbd_uuid id;
 	uint64_t time_ns; /* not after the instant */
 	bool is_scheduled;
+	int sync_ms; /* group_take_snapshot() sets it; a round of a mirror does not sync */
 };
 
 /* One attempt, under the locks. After an error some volumes may have their snapshots. */

@@ -44,10 +44,17 @@ int snapshot_take(struct op *op, const char *name, bool is_scheduled, struct sna
 	out->time_ns = clock_read_ns(CLOCK_REALTIME);
 	if (!err)
 		err = owner_change(&op->owner, &op->v, "create",
-				   json_pack("{s:s, s:s, s:I, s:b}", "id", UUID_TEXT(&out->id),
+				   json_pack("{s:s, s:s, s:I, s:b, s:i}", "id", UUID_TEXT(&out->id),
 					     "name", name, "time_ns", (json_int_t)out->time_ns,
-					     "scheduled", is_scheduled),
+					     "scheduled", is_scheduled, "sync_ms",
+					     SNAPSHOT_SYNC_MS),
 				   &reply);
+	if (daemon_true(reply, "unsynced"))
+		cluster_note(
+			op->cl,
+			"snapshot %s@%s may lack what a file system has cached, because that was "
+			"not synced within %u s",
+			op->v.name, name, SNAPSHOT_SYNC_MS / 1000);
 	out->take_us = (uint64_t)daemon_number(reply, "take_us");
 	if (err == -XBD_EEXISTS)
 		return cluster_fail(op->cl, err, "snapshot %s@%s already exists", op->v.name, name);

@@ -6,6 +6,10 @@
 #include "control/query/bases.h"
 #include "ops/op.h"
 
+/* For the file systems on a mapped device. The owners of a group wait 10 s for each other. */
+#define SNAPSHOT_SYNC_MS 15000
+#define GROUP_SYNC_MS	 7000
+
 struct snapshot_taken {
 	struct xbd_uuid id;
 	uint64_t time_ns;

@@ -13,8 +13,10 @@
 
 /* The name of the process that flushes a device for xbd unmap; it is no holder. */
 #define HOLDERS_FLUSHER "xbd-flush"
-#define NVMET_DIR	"/sys/kernel/config/nvmet"
-#define LIO_DIR		"/sys/kernel/config/target"
+/* Of the run directory and the volume. Its export makes it, and "xbd map --sync" removes it. */
+#define HOLDERS_SYNC_MARK "%s/export-%s.sync"
+#define NVMET_DIR	  "/sys/kernel/config/nvmet"
+#define LIO_DIR		  "/sys/kernel/config/target"
 
 /* X(NAME, the text before the holder's name in a message) */
 #define HOLDER_KINDS(X)                                                                            \
@@ -62,5 +64,7 @@ const char *holder_prefix(const struct holder *h);
  */
 void holders_release(const struct mapped_device *d, unsigned n, const char *spared,
 		     void (*report)(const struct holder *h));
+/* Writes back what the file systems on the device have cached. Blocks while the volume does. */
+int holders_sync(const struct mapped_device *d);
 
 #endif

@@ -236,3 +236,20 @@ void holders_release(const struct mapped_device *d, unsigned n, const char *spar
 			clock_sleep_ms(POLL_MS);
 	} while (fewest && clock_now_ms() < until);
 }
+
+int holders_sync(const struct mapped_device *d)
+{
+	struct holders h;
+	int err = holders_find(&h, d, 1);
+
+	for (const struct holder *m = h.at; !err && m < h.at + h.n; m++) {
+		const int fd = m->kind == HOLDER_MOUNT ? open(m->name, O_RDONLY | O_CLOEXEC) : -1;
+
+		if (fd < 0)
+			continue;
+		err = syncfs(fd) ? -errno : 0;
+		close(fd);
+	}
+	holders_free(&h);
+	return err;
+}

@@ -112,6 +112,7 @@ static const struct volume_ops volume_callbacks = {
 	.add_stats = export_add_stats,
 	.is_status_ready = export_is_status_ready,
 	.is_stalled = export_is_stalled,
+	.sync = export_sync_device,
 	.control = export_control_frontend,
 	.acquired = handle_acquired,
 	.overwritten = export_fence_device,

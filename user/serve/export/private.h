@@ -63,7 +63,12 @@ struct export
 	bool is_wait_normal;
 	uint64_t refused_until_ns; /* until then, a refusal is reported in its place */
 	char line_path[ADMIN_PATH_MAX];
-	struct line line;	  /* this host's writer generation */
+	struct line line; /* this host's writer generation */
+	struct export_sync {
+		struct xbd_uuid id; /* of the last snapshot that has asked for it */
+		uint64_t until_ns;
+		int res;
+	} sync;
 	uint64_t mapped_until_ns; /* caches a positive export_is_mapped */
 	/*
 	 * Why it ends; 0 = as asked. Besides those of its start: -XBD_EFENCED, -ETIMEDOUT (requests
@@ -144,6 +149,9 @@ void export_adopt_writers(struct export *x);
 void export_update_writers(struct export *x);
 /* Removes the records of processes that have ended. */
 void export_prune_writers(struct export *x);
+
+/* sync.c: as volume_ops.sync. */
+int export_sync_device(void *ctx, const struct xbd_uuid *id, uint64_t ms);
 
 /* mapped.c */
 int export_plan_line(struct export *x);

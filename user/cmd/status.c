@@ -7,6 +7,7 @@
 #include "control/query/service.h"
 #include "cmd/map.h"
 #include "serve/device/device.h"
+#include "sys/io/clock.h"
 
 #define WATCH_MS 2000
 
@@ -60,6 +61,12 @@ static int collect(struct cli *c, struct reports *before, struct survey *s)
 	}
 	survey_all(s, name, c->line.config);
 	diagnose_resync_rates(&s->findings, before, &s->daemons);
+	if (shows_rates(c) && survey_has_rebuilds(s)) {
+		const int64_t since_ms = clock_now_ms();
+
+		if (pause_for(c, 1000))
+			survey_time_rebuilds(s, since_ms);
+	}
 	return check_query(c, err, name,
 			   s->daemons.n || s->waiting.n || device_list(name, NULL, 0) ||
 				   survey_health(s) ==

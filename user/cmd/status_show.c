@@ -61,15 +61,16 @@ static void print_finding(const struct findings *l, const struct finding *first,
 	char text[FINDING_TEXT_MAX];
 	struct finding f = *first;
 	long long seconds = f.resync_rate > 0 ? f.resync_bytes / f.resync_rate : 0;
+	const char *bound = f.code == FINDING_REPLICAS_RESYNCING ? "at most" : "at least";
 	int column = print_subjects(l, first, matches);
 
 	if (f.resync_rate > 0) /* progress takes the place of the remedy, which a resync lacks */
-		snprintf(f.remedy, sizeof(f.remedy),
-			 "at most %s, %s/s, about %lld:%02lld:%02lld left",
-			 SIZE_TEXT((uint64_t)f.resync_bytes), SIZE_TEXT((uint64_t)f.resync_rate),
-			 seconds / 3600, seconds / 60 % 60, seconds % 60);
+		snprintf(f.remedy, sizeof(f.remedy), "%s %s, %s/s, about %lld:%02lld:%02lld left",
+			 bound, SIZE_TEXT((uint64_t)f.resync_bytes),
+			 SIZE_TEXT((uint64_t)f.resync_rate), seconds / 3600, seconds / 60 % 60,
+			 seconds % 60);
 	else if (f.resync_bytes >= 0)
-		snprintf(f.remedy, sizeof(f.remedy), "at most %s%s",
+		snprintf(f.remedy, sizeof(f.remedy), "%s %s%s", bound,
 			 SIZE_TEXT((uint64_t)f.resync_bytes),
 			 f.resync_rate ? "" : ", no progress at the moment");
 	finding_line(&f, text);

@@ -170,14 +170,19 @@ void diagnose_volume(struct findings *l, const struct volume_view *v)
 			     &(struct finding_args){0});
 }
 
+/* The target of a move is neither missing nor behind. */
 void diagnose_replicas(struct findings *l, const struct volume_view *v, const char *node,
-		       unsigned missing, unsigned behind)
+		       unsigned missing, unsigned behind, long long lacking)
 {
+	const struct finding_args args = {
+		.node = node, .n = NUMBER(missing), .m = NUMBER(behind ?: !missing)};
+	struct finding *f = NULL;
+
 	findings_about(l, "volume", v->name, v->health);
-	if (missing || behind)
-		findings_add(l,
-			     v->owned ? FINDING_REPLICAS_RESYNCING_ELSEWHERE
-				      : FINDING_REPLICAS_INCOMPLETE,
-			     &(struct finding_args){
-				     .node = node, .n = NUMBER(missing), .m = NUMBER(behind)});
+	if (v->owned && (missing || behind || lacking))
+		f = findings_add(l, FINDING_REPLICAS_RESYNCING_ELSEWHERE, &args);
+	else if (missing || behind)
+		findings_add(l, FINDING_REPLICAS_INCOMPLETE, &args);
+	if (f && lacking)
+		f->resync_bytes = lacking;
 }

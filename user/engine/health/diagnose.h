@@ -132,6 +132,6 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 void diagnose_volume(struct findings *l, const struct volume_view *v);
 /* The replicas of v that a node lacks wholly or in part. */
 void diagnose_replicas(struct findings *l, const struct volume_view *v, const char *node,
-		       unsigned missing, unsigned behind);
+		       unsigned missing, unsigned behind, long long lacking);
 
 #endif

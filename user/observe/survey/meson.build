@@ -11,6 +11,7 @@ observe_src = files(
     'survey_failure.c',
     'survey_host.c',
     'survey_mirrors.c',
+    'survey_resync.c',
     'survey_roster.c',
     'survey_upkeep.c',
 )

@@ -163,7 +163,8 @@ static void check_replicas(struct survey *s, const struct copies *c, const struc
 		 volume_check_record(s->cl, &s->nodes, c->v->name) == -ERR_METADATA_OUTDATED)
 		FINDINGS_ADD(&s->findings, METADATA_OUTDATED, 0);
 	else
-		diagnose_replicas(&s->findings, view, node, missing, behind > history ? behind : 0);
+		diagnose_replicas(&s->findings, view, node, missing, behind > history ? behind : 0,
+				  survey_count_lacking(c, node));
 	if (history && !missing && behind == history)
 		FINDINGS_ADD(&s->findings, SNAPSHOTS_INCOMPLETE, .node = node,
 			     .n = NUMBER(history));

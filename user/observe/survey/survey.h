@@ -66,6 +66,11 @@ enum health survey_damage(struct survey *s, const struct copies *all, size_t n,
 			  const struct copies *c);
 /* survey_upkeep.c: what the planner, the manager and the metadata's server have to report. */
 void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct balance *b);
+/* survey_resync.c: bytes that the node has yet to get, at least. */
+long long survey_count_lacking(const struct copies *c, const char *node);
+/* Has a finding such a number? The next counts again, for the rate since the survey ended. */
+bool survey_has_rebuilds(const struct survey *s);
+void survey_time_rebuilds(struct survey *s, int64_t since_ms);
 /* Fills s->backups. */
 void survey_backups(struct survey *s, const struct cluster_view *w);
 /* Fills s->clients. After s->volumes. */

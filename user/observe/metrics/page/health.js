@@ -91,7 +91,7 @@ function progress(same, volumes) {
 
 	return el('div.progress', bar('first', done, 'In sync'), el('span.muted', [
 		size && `${percent(done)} in sync`,
-		`at most ${bytes(left)} left`,
+		`${same[0].code === 'REPLICAS_RESYNCING' ? 'at most' : 'at least'} ${bytes(left)} left`,
 		speed ? `${bytes(speed)}/s, about ${duration(left / speed)}`
 			: same[0].resync_rate === 0 && 'no progress at the moment',
 	].filter(Boolean).join(' · ')));

@@ -180,7 +180,7 @@ int cmd_cluster_list(struct cli *c)
 		has_quorum |= etcd.at[i].responds && etcd.at[i].has_leader;
 	is_rotating = get_number(s.roster, "phase") || get_flag(s.roster, "rotate");
 	table = OUT_NEW("HOST", "ADDRESS", "ROLE", "AGENT", "SEAT", "ETCD", ">CERTIFICATE",
-			">BACKUP", "RACK", "ZONE");
+			">META-BACKUP", "RACK", "ZONE");
 	hosts = json_array();
 	FOR_HOSTS (h, s.roster)
 		json_array_append_new(hosts,

@@ -161,7 +161,18 @@ static void export_row(struct out *o, const char *name, const struct daemon_stat
 		replicas);
 }
 
-static void node_row(struct out *o, const char *name, const struct daemon_status *s)
+/* The store itself also counts the shards that it remembers as deleted. */
+static long long count_shards(const struct survey *all, const struct store_status *store)
+{
+	for (size_t i = 0; all->nodes.live && i < all->nodes.n; i++)
+		if (all->nodes.live[i].answers &&
+		    !strcmp(UUID_TEXT(&all->nodes.node[i].store), store->uuid))
+			return all->nodes.live[i].info.shards;
+	return store->shards;
+}
+
+static void node_row(struct out *o, const struct survey *all, const char *name,
+		     const struct daemon_status *s)
 {
 	const struct store_status *store = &s->store;
 	enum node_state state = store->no_space ? NODE_NO_SPACE : NODE_RUNNING;
@@ -172,8 +183,8 @@ static void node_row(struct out *o, const char *name, const struct daemon_status
 				    : node_state_words[store->failed ? NODE_FAILED : state],
 		s->listen, s->net.mode,
 		SIZE_CELL((store->slots - store->slots_free) * XBD_BLOCK_SIZE),
-		SIZE_CELL(BYTES(store->slots)), NUMBER(store->shards), SIZE_CELL(store->mem_bytes),
-		store->uuid);
+		SIZE_CELL(BYTES(store->slots)), NUMBER(count_shards(all, store)),
+		SIZE_CELL(store->mem_bytes), store->uuid);
 }
 
 static void volume_row(struct out *o, const struct volume_view *v)
@@ -234,10 +245,10 @@ static void print_labels(const struct survey *s)
 
 void status_print_tables(const struct survey *s)
 {
-	struct out *exports = OUT_NEW("EXPORT", "STATE", ">EPOCH", ">SIZE", ">CLIENTS", "MODE",
+	struct out *exports = OUT_NEW("EXPORT", "STATE", ">EPOCH", ">SIZE", ">CLIENTS", "DATAPATH",
 				      "WRITES", "REPLICAS");
-	struct out *nodes = OUT_NEW("NODE", "STATE", "ADDRESS", "MODE", ">USED", ">SIZE", ">SHARDS",
-				    ">MEMORY", "STORE");
+	struct out *nodes = OUT_NEW("NODE", "STATE", "ADDRESS", "DATAPATH", ">USED", ">SIZE",
+				    ">SHARDS", ">MEMORY", "STORE");
 
 	FOR_EACH (r, s->daemons)
 		if (!r->status)
@@ -246,7 +257,7 @@ void status_print_tables(const struct survey *s)
 		else if (r->export)
 			export_row(exports, r->name, r->status);
 		else
-			node_row(nodes, r->name, r->status);
+			node_row(nodes, s, r->name, r->status);
 	FOR_EACH (v, s->volumes)
 		if (!reports_find(&s->daemons, "export", v->name))
 			volume_row(exports, v);

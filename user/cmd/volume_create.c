@@ -15,9 +15,12 @@
 #include "ops/volume/encryption.h"
 #include "engine/placement/placement.h"
 
+#define BARE_SIZE_MIN (1u << 20) /* other programs take a bare number as MiB */
+
 int create_check_size(struct cli *c)
 {
 	uint64_t size = cmd_opt_size(&c->line, "size", XBD_BLOCK_SIZE);
+	const char *text = cmd_opt(&c->line, "size");
 
 	if (ckd_add(&(int64_t){0}, size, XBD_BLOCK_SIZE - 1))
 		return cli_usage(c, "--size: larger than 8 EiB");
@@ -25,6 +28,11 @@ int create_check_size(struct cli *c)
 		return cli_usage(
 			c,
 			"--size: must be a multiple of 4 KiB, or at least of 512 bytes, and not 0");
+	if (c->line.cmd->id == CMD_volume_create && text && size < BARE_SIZE_MIN &&
+	    !text[strspn(text, "0123456789")])
+		return cli_usage(c,
+				 "--size: add a unit, such as %sM or %sG, or %sB for so few bytes",
+				 text, text, text);
 	return 0;
 }
 

@@ -229,7 +229,7 @@
 	X(REPLICAS_INCOMPLETE, DEGRADED, "volume",                                                 \
 	  "node {node} is out of date (replicas missing: {n}, behind: {m}), and no host has the "  \
 	  "volume open to resync it",                                                              \
-	  "run \"xbd rebalance\"")                                                                 \
+	  "the manager resyncs it; without one, run \"xbd rebalance\"")                            \
 	X(SNAPSHOTS_RESYNCING, DEGRADED, "export",                                                 \
 	  "node {node} is catching up on snapshots (replicas behind: {n})", "")                    \
 	X(SNAPSHOTS_INCOMPLETE, DEGRADED, "volume",                                                \
@@ -293,7 +293,7 @@
 	  "remove that cause; the manager or \"xbd rebalance\" then continues")                    \
 	X(MOVE_UNFINISHED, DEGRADED, "volume",                                                     \
 	  "a move from node {node} to node {other} is unfinished (shards: {n})",                   \
-	  "\"xbd rebalance\" continues it, and xbd rebalance cancel undoes it")
+	  "the manager or \"xbd rebalance\" continues it, and xbd rebalance cancel undoes it")
 
 #define NODE_FINDINGS(X)                                                                           \
 	X(NODE_UNREACHABLE, DEGRADED, "export",                                                    \

@@ -153,7 +153,7 @@ static void check_metadata(struct survey *s, const struct cluster_view *w)
 	for (size_t i = 0; i < w->nvolumes; i++)
 		unsaved += !backup || w->volumes[i].created > backup->since;
 	findings_about(&s->notes, "cluster", "metadata", HEALTH_GOOD);
-	if (unsaved)
+	if (unsaved && !s->roster.n) /* else the agents are about to make one */
 		FINDINGS_ADD(&s->notes, METADATA_NO_BACKUP, .n = NUMBER(unsaved));
 }
 

@@ -100,7 +100,7 @@ static int check_existing(struct creation *n)
 /* Runs `command` with the options that new volumes and clones share. least: 0 = no clone. */
 static int run_creation(struct creation *n, int64_t least, const char *const *command)
 {
-	char size_text[NUMBER_TEXT], replicas[NUMBER_TEXT];
+	char size_text[NUMBER_TEXT + 1], replicas[NUMBER_TEXT];
 	const char *words[WORDS_MAX] = {NULL}, **at = words;
 	int64_t size = get_number(n->existing, "size");
 	int code = GRPC_OK;
@@ -112,7 +112,7 @@ static int run_creation(struct creation *n, int64_t least, const char *const *co
 		return code;
 	while (*command)
 		*at++ = *command++;
-	snprintf(size_text, sizeof(size_text), "%lld", (long long)size);
+	snprintf(size_text, sizeof(size_text), "%lldB", (long long)size);
 	snprintf(replicas, sizeof(replicas), "%u", (unsigned)n->p.replicas);
 	*at++ = "--size";
 	*at++ = size_text;

@@ -235,7 +235,7 @@ my sub needs_exact_size ($name, $bytes) {
 
 my sub create_volume ($scfg, $volume, $size) {
     my $replicas = $scfg->{'xbd-replicas'} // REPLICAS;
-    return xbd('volume', 'create', $volume, '--thin', '--size', $size, '--replicas', $replicas,
+    return xbd('volume', 'create', $volume, '--thin', '--size', "${size}B", '--replicas', $replicas,
         pass_options($scfg, 'nodes', 'class', $replicas == 2 ? 'witness' : ()));
 }
 

@@ -58,6 +58,7 @@ struct xbd_book_receive {
 	__u64 done; /* bytes: the volume equals the snapshot below this offset */
 	char name[64];
 	char from_name[64];
+	__u64 is_replacing; /* 1: of a restore; any other owner returns the volume to `from` */
 };
 
 _Static_assert(sizeof(struct xbd_stream_header) == 664, "header");

@@ -1,49 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A seed of scheduled backups. See "Backups" in README.md. */
-#include "port.h"
-#include "script/script.h"
+#include "backups.h"
 
-#define MEMBERS	    2u
-#define USED	    10u /* blocks of each volume */
-#define STATES_MAX  64u
-#define BACKUPS_MAX 128u
-#define DAY_S	    86400u
-#define FOLDER	    "/nas/v0"
+PER_SEED struct backups_seed m;
 
-/* The volumes after one more write. */
-struct state {
-	uint64_t value[MEMBERS][USED];
-	uint64_t since_s;
-};
-
-struct known {
-	const char *name;
-	uint64_t time;
-	uint64_t states; /* bits: those that it may have */
-	bool is_full, is_damaged, was_restored;
-};
-
-struct job {
-	struct command *command; /* NULL = none */
-	struct process *stopped;
-	struct known *backup; /* of a restore */
-	const char *prefix;
-	uint64_t begun_s;
-};
-
-static PER_SEED struct {
-	unsigned members, full_every, retain, serial;
-	const char *name[MEMBERS];
-	struct command *export[MEMBERS];
-	struct state state[STATES_MAX];
-	unsigned nstates;
-	struct known known[BACKUPS_MAX];
-	unsigned nknown;
-	struct job jobs[3];
-	bool has_lost_files;
-} m;
-
-static uint64_t now_s(void)
+uint64_t now_s(void)
 {
 	return nas_now() / NS_S;
 }
@@ -57,7 +18,7 @@ static struct command *run(const char *line)
 }
 
 /* A job that was stopped may have a lock, until that expires. */
-static struct command *run_surely(const char *kind, const char *line)
+struct command *run_surely(const char *kind, const char *line)
 {
 	for (unsigned tries = 1;; tries++) {
 		struct command *c = run(line);
@@ -69,7 +30,7 @@ static struct command *run_surely(const char *kind, const char *line)
 	}
 }
 
-static struct command *open_volume(unsigned host, const char *name)
+struct command *open_volume(unsigned host, const char *name)
 {
 	struct command *c = script_start(host, format("export %s", name));
 
@@ -78,14 +39,14 @@ static struct command *open_volume(unsigned host, const char *name)
 	return c;
 }
 
-static void close_volume(struct command *export)
+void close_volume(struct command *export)
 {
 	command_stop(export, SIGTERM);
 	command_await(export);
 }
 
 /* The blocks are in two runs, so that those of different backups overlap in part. */
-static uint64_t transfer(struct port *p, enum blk_op op, unsigned index, uint64_t value)
+uint64_t transfer(struct port *p, enum blk_op op, unsigned index, uint64_t value)
 {
 	for (unsigned i = 0; i < WORDS; i++)
 		p->data[i] = value;
@@ -213,17 +174,18 @@ void backups_on_fuse(void)
 {
 	struct job *j = m.jobs;
 
-	while (j->command != self->command)
-		j++;
 	trace("FAULT: stopped or killed");
-	if (chance(50)) {
+	m.was_killed = true;
+	if (!m.is_replacing && chance(50)) {
+		while (j->command != self->command)
+			j++;
 		process_pause(j->stopped = self, 24 * NS_HOUR);
 		return;
 	}
 	count_coverage(FAULT_kill);
 	if (self->parent)
 		process_kill(self, SIGKILL);
-	command_stop(j->command, self->parent || chance(75) ? SIGKILL : SIGTERM);
+	command_stop(self->command, self->parent || chance(75) ? SIGKILL : SIGTERM);
 }
 
 static void end_job(struct job *j)
@@ -237,6 +199,12 @@ static void end_job(struct job *j)
 	if (j->backup && has_succeeded(j->command))
 		check_content(j->backup, j->command, j->prefix);
 	*j = (struct job){0};
+}
+
+static void end_jobs(void)
+{
+	for (unsigned i = 0; i < COUNT(m.jobs); i++)
+		end_job(&m.jobs[i]);
 }
 
 /* It runs until it has ended, or was stopped. */
@@ -371,6 +339,10 @@ static void take_step(void)
 	} else if (choice < 50) {
 		start_job(random_host(),
 			  format("backup run %s%s", m.name[v], chance(50) ? " --full" : ""));
+	} else if (choice < 54) {
+		end_jobs();
+		check_backups("list", false);
+		backups_replace_volumes();
 	} else if (choice < 62) {
 		start_restore();
 	} else if (choice < 72) {
@@ -421,8 +393,7 @@ void backups_run_seed(void)
 	create_volumes();
 	for (unsigned steps = 8 + random_below(14); steps--;)
 		take_step();
-	for (unsigned i = 0; i < COUNT(m.jobs); i++)
-		end_job(&m.jobs[i]);
+	end_jobs();
 	check_backups("verify", false);
 	task_sleep(15 * NS_S); /* the locks of killed runs expire */
 	script_advance_days(2);

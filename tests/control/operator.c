@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* After the faults: an operator who only waits, and runs the commands that xbd quotes. */
+#include <ctype.h>
+
 #include "sim.h"
 
 #define ROUNDS		10u
@@ -15,14 +17,24 @@ static const char *text_of(const json_t *o, const char *key)
 	return json_string_value(json_object_get(o, key)) ?: "";
 }
 
+/* The times in the names of snapshots have capitals too. */
+static bool has_placeholder(const char *line)
+{
+	for (const char *at = line; *at; at++)
+		if (*at == '\\' || (isupper((unsigned char)*at) &&
+				    (at == line || !isdigit((unsigned char)at[-1]))))
+			return true;
+	return false;
+}
+
 /* Not quotes within JSON, templates, the manager, or advice for nodes that are gone for good. */
 static bool is_remedy(const char *line, const char *after)
 {
 	if (!strncmp(after, " on host", 8)) /* the holder of a lock */
 		return false;
-	return !strpbrk(line, "\\ABCDEFGHIJKLMNOPQRSTUVWXYZ") &&
-	       (strncmp(line, "export", 6) || !strstr(line, "--")) && strcmp(line, "manager") &&
-	       strncmp(line, "node remove", 11) && strncmp(line, "node drain", 10);
+	return !has_placeholder(line) && (strncmp(line, "export", 6) || !strstr(line, "--")) &&
+	       strcmp(line, "manager") && strncmp(line, "node remove", 11) &&
+	       strncmp(line, "node drain", 10);
 }
 
 static void stop_export(struct command *c)

@@ -103,7 +103,7 @@ static void leave_full_stores(struct model_volume *backup, struct model_volume *
 	fill_all(random_below(FILLS), 0);
 	require("no-way-out", start("receive abort backup"));
 	use_volume("no-way-out", backup, true);
-	require("no-way-out", start("snapshot rollback source@new"));
+	require("no-way-out", start("snapshot rollback source@new --no-undo"));
 	require("no-way-out", start("snapshot delete source@new"));
 	require("no-way-out", start("snapshot delete source@old"));
 	require("no-way-out", start("volume delete source"));

@@ -308,3 +308,11 @@ fio_verify() {
 	note "$(jq -r '.jobs[0] | "read \(.read.total_ios) operations, \(.read.io_bytes / 1048576 | floor) MiB, wrote \(.write.total_ios), \(.write.io_bytes / 1048576 | floor) MiB"' "$tmp/fio.json")"
 	[ "$(jq '.jobs[0].write.total_ios' "$tmp/fio.json")" -gt 0 ] || fail "fio wrote nothing"
 }
+
+# delete_undo_snapshots VOLUME: those that its rollbacks have left.
+delete_undo_snapshots() {
+	local name
+	for name in $(xbd snapshot list "$1" --json | jq -r '.snapshots[].name | select(startswith("xbd-undo-"))'); do
+		xbd snapshot delete "$1@$name"
+	done
+}

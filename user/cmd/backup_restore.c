@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* backup restore: all folders are read, and every refusal is reported, before a volume is created.
  */
+#include "base/guard.h"
 #include "cmd/backup.h"
 #include "cmd/volume.h"
+#include "control/query/ancestry.h"
 #include "control/query/service.h"
 #include "control/query/unlock.h"
 #include "ops/backup/choice.h"
@@ -72,6 +74,19 @@ static int read_folders(struct plan *p)
 	return p->picks.n ? 0 : p->status ?: cli_error(c, -ENOENT, NO_FOLDERS);
 }
 
+static void explain_superseded(const struct plan *p, const struct pick *pick)
+{
+	const char *path = PICK_PATH(p, pick), *newer = PICK_PATH(p, pick->rival);
+
+	if (!uuid_zero(&pick->uuid) && !uuid_equal(&pick->uuid, &pick->rival->uuid))
+		cli_note(
+			"skipping %s, of an earlier volume %s that was deleted or renamed; restore "
+			"that by itself, with --prefix",
+			path, pick->name);
+	else if (strcmp(path, newer))
+		cli_note("volume %s: skipping %s for the newer %s", pick->name, path, newer);
+}
+
 /* False: it is not restored, and that is no error. */
 static bool is_wanted(const struct plan *p, const struct pick *pick)
 {
@@ -82,8 +97,7 @@ static bool is_wanted(const struct plan *p, const struct pick *pick)
 			 "%s",
 			 pick->name, PICK_PATH(p, pick));
 	if (pick->verdict == PICK_SUPERSEDED && pick->rival->verdict != PICK_AMBIGUOUS)
-		cli_note("volume %s: skipping %s for the newer %s", pick->name, PICK_PATH(p, pick),
-			 PICK_PATH(p, pick->rival));
+		explain_superseded(p, pick);
 	return pick->verdict == PICK_TAKEN || pick->verdict == PICK_AMBIGUOUS;
 }
 
@@ -98,6 +112,22 @@ static const char *find_unread(const struct plan *p, const char *volume)
 			return path;
 	}
 	return NULL;
+}
+
+/* The name of one volume must not cost the others of its group their content. */
+static int check_named(const struct plan *p, const struct pick *pick, const char *volume)
+{
+	const struct cmd_line *line = &p->c->line;
+
+	if (p->only || pick->backup->n == 1 || strchr(line->arg[pick->folder], '/'))
+		return 0;
+	for (unsigned i = 0; i < line->nargs; i++)
+		if (!strcmp(line->arg[i], volume))
+			return 0;
+	return cluster_fail(&p->c->cluster, -ERR_UNSAFE,
+			    "volume %s is in the same group, and would be replaced too: name it as "
+			    "well, or add --only",
+			    volume);
 }
 
 /* An older backup is never chosen silently. Returns as backup_plan_restore. */
@@ -132,6 +162,15 @@ static int plan_target(struct plan *p, const struct pick *pick, struct target *t
 	t->restore.folder = f;
 	t->restore.backup = pick->backup;
 	t->restore.file = backup_find_file(pick->backup, &pick->uuid);
+	t->restore.may_replace = cmd_opt(&p->c->line, "replace");
+	t->restore.force = cmd_opt(&p->c->line, "force");
+	if (t->restore.may_replace && !cmd_opt(&p->c->line, "prefix")) {
+		const int err = backup_follow_rename(cl, &pick->uuid, t->name)
+					?: GUARD(REPLACE_ONLY_NAMED, check_named(p, pick, t->name));
+
+		if (err)
+			return err;
+	}
 	return p->image ? TARGET_IS_FREE : backup_plan_restore(cl, &t->restore);
 }
 
@@ -175,8 +214,9 @@ static const struct target *find_refused_partner(const struct plan *p, const str
 
 static void add_result(json_t *list, const struct restore *r, bool is_repeated)
 {
-	PACK_ITEM(list, "{s:s, s:s, s:I, s:b}", "name", r->request.name, "backup", r->backup->name,
-		  "time", (json_int_t)r->backup->time, "repeated", is_repeated);
+	PACK_ITEM(list, "{s:s, s:s, s:I, s:b, s:s*}", "name", r->request.name, "backup",
+		  r->backup->name, "time", (json_int_t)r->backup->time, "repeated", is_repeated,
+		  "undo", *r->undo ? r->undo : NULL);
 }
 
 static void list_restores(struct plan *p, json_t *list)
@@ -197,6 +237,9 @@ static void list_restores(struct plan *p, json_t *list)
 			cli_note("volume %s is not restored without %s, which has data of the same "
 				 "instant, unless you add --only",
 				 t->name, refused->name);
+			p->status = p->status
+					    ?: cli_error(p->c, -XBD_EEXISTS,
+							 "only a part of a group is missing");
 		} else {
 			p->restores.at[p->restores.n++] = t->restore;
 		}
@@ -227,6 +270,17 @@ static void explain_key(struct cluster *cl, const struct restore *r)
 		cli_note("volume %s is encrypted: each host that serves it needs its key", v.name);
 }
 
+static void advise_schedule(const struct restore *r)
+{
+	const char *path = r->folder->path;
+	char names[FORMAT_MAX] = "";
+
+	FOR_EACH (file, *r->backup)
+		out_append(names, sizeof(names), " ", "%s", file->volume);
+	cli_note("to continue its backups, run \"xbd backup add %s --to %.*s\"", names,
+		 (int)(strrchr(path, '/') - path), path);
+}
+
 static void restore_group(struct plan *p, struct restores group, json_t *list)
 {
 	struct cli *c = p->c;
@@ -246,7 +300,12 @@ static void restore_group(struct plan *p, struct restores group, json_t *list)
 		c->cluster.has_changed = true;
 		cli_print(c, "volume %s: restored from backup %s\n", r->request.name,
 			  r->backup->name);
-		explain_key(&c->cluster, r);
+		if (r->replaces)
+			cli_print(c, UNDO_ADVICE, r->request.name, r->undo);
+		else
+			explain_key(&c->cluster, r);
+		if (r == &group.at[group.n - 1] && !r->replaces && !cmd_opt(&c->line, "prefix"))
+			advise_schedule(r);
 		add_result(list, r, false);
 	}
 }
@@ -298,12 +357,15 @@ static int restore_image(struct plan *p)
 
 static int check_options(struct cli *c, bool is_image)
 {
-	static const char *const of_volumes[] = {"prefix",     "replicas", "class", "nodes", "mode",
-						 "min-copies", "witness",  "thin",  NULL};
+	static const char *const of_volumes[] = {"prefix",  "replicas",	  "class",   "nodes",
+						 "mode",    "min-copies", "witness", "thin",
+						 "replace", NULL};
 
 	if (!is_image &&
 	    (cmd_opt(&c->line, "volume-key") || cmd_opt(&c->line, "volume-key-command")))
 		return cli_usage(c, "only --to-file needs a key");
+	if (cmd_opt(&c->line, "force") && !cmd_opt(&c->line, "replace"))
+		return cli_usage(c, "--force needs --replace");
 	for (const char *const *name = of_volumes; is_image && *name; name++)
 		if (cmd_opt(&c->line, *name))
 			return cli_usage(c, "--%s is only for volumes, not for --to-file", *name);

@@ -272,6 +272,12 @@ static const struct cmd_opt opts_snapshot_change[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_rollback[] = {
+	OPT_UNCLOSED,
+	FLAG("no-undo", "take no snapshot of the present content"),
+	{NULL},
+};
+
 static const struct cmd_opt opts_snapshot_list[] = {
 	FLAG("all", "include deleted snapshots that a clone or rollback still needs"),
 	{NULL},

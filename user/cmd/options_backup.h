@@ -29,6 +29,8 @@ static const struct cmd_opt opts_backup_run[] = {
 };
 
 static const struct cmd_opt opts_backup_restore[] = {
+	FLAG("replace", "put a volume that exists back; a snapshot keeps its present content"),
+	OPT_UNCLOSED,
 	OPTION("prefix", "TEXT", OPT_NAME, "put this before the name of each new volume"),
 	OPTION("only", "VOLUME", OPT_NAME, "restore only this volume of a group"),
 	OPTION("replicas", "N", OPT_NUMBER, "number of replicas, 1 to 5; default: as before",

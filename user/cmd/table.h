@@ -185,7 +185,7 @@ struct cmd_arg {
 	  OPTIONAL("TAG", NONE))                                                                   \
 	X(snapshot_release, "snapshot release", JSON, opts_snapshot_change,                        \
 	  "remove a hold from a snapshot", ARG("VOLUME@NAME", VOLUME), OPTIONAL("TAG", NONE))      \
-	X(snapshot_rollback, "snapshot rollback", JSON, opts_unclosed,                             \
+	X(snapshot_rollback, "snapshot rollback", JSON, opts_rollback,                             \
 	  "revert a volume without clients to a snapshot", ARG("VOLUME@NAME", VOLUME))             \
 	X(snapshot_verify, "snapshot verify", JSON, NULL,                                          \
 	  "check that all replicas of snapshots agree", ARG("VOLUME[@NAME]", VOLUME))              \

@@ -22,4 +22,6 @@ const char *standbys_format(const struct meta_standbys *s, char *text);
 int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out);
 json_t *standbys_json(const struct meta_standbys *s);
 
+#define UNDO_ADVICE "to undo that, run \"xbd snapshot rollback %s@%s\"\n"
+
 #endif

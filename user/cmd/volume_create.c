@@ -10,6 +10,7 @@
 #include "control/query/service.h"
 #include "control/query/view_plan.h"
 #include "ops/node/node.h"
+#include "ops/snapshot/rollback.h"
 #include "ops/volume/change.h"
 #include "ops/volume/clone.h"
 #include "ops/volume/encryption.h"
@@ -272,11 +273,15 @@ int cmd_volume_discard_lost(struct cli *c)
 int cmd_snapshot_rollback(struct cli *c)
 {
 	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
+	struct rollback r = {name, cmd_opt(&c->line, "force"), cmd_opt(&c->line, "no-undo")};
 
 	if (parse_snapshot(c, volume, name))
 		return CMD_USAGE;
-	if (cli_result(c, volume_roll_back(&c->cluster, volume, name, cmd_opt(&c->line, "force"))))
+	if (cli_result(c, volume_roll_back(&c->cluster, volume, &r)))
 		return CMD_FAILED;
 	cli_print(c, "volume %s: rolled back to snapshot %s\n", volume, name);
-	return cli_pack(c, "{s:s, s:s, s:b}", "volume", volume, "name", name, "rolled_back", true);
+	if (*r.undo)
+		cli_print(c, UNDO_ADVICE, volume, r.undo);
+	return cli_pack(c, "{s:s, s:s, s:b, s:s*}", "volume", volume, "name", name, "rolled_back",
+			true, "undo", *r.undo ? r.undo : NULL);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The snapshots of backups are deleted before a client's write fails for lack of space. */
+/* Snapshots for backups and undo are deleted before a client's write fails for lack of space. */
+#include "base/guard.h"
 #include "engine/book/changes.h"
 #include "engine/health/backups.h"
 #include "volume/private.h"
@@ -14,7 +15,9 @@ static const struct xbd_book_snapshot *find_expendable(const struct volume *vol,
 	for (uint32_t no; (no = ledger_snapshot_at(l, (*i)++));) {
 		const struct xbd_book_snapshot *s = ledger_get(l, no);
 
-		if (!(s->flags & XBD_SNAPSHOT_HIDDEN) && backup_owns_snapshot(s->name) &&
+		if (!(s->flags & XBD_SNAPSHOT_HIDDEN) &&
+		    (backup_owns_snapshot(s->name) ||
+		     GUARD(UNDO_GIVES_WAY, undo_owns_snapshot(s->name))) &&
 		    !s->holds[0] && !ledger_is_needed(l, no))
 			return s;
 	}
@@ -59,10 +62,9 @@ void volume_give_way(struct volume *vol)
 		struct ledger_delete d = {.change.kind = &ledger_delete_kind, .snapshot = s->id};
 
 		volume_log_warn(
-			vol,
-			"a write lacks space, so snapshot %s is deleted, and the next backup "
-			"is a full one; see \"xbd df\"",
-			s->name);
+			vol, "a write lacks space, so snapshot %s is deleted%s; see \"xbd df\"",
+			s->name,
+			backup_owns_snapshot(s->name) ? ", and the next backup is a full one" : "");
 		if (!xbd_uuid_random(&d.change.id))
 			(void)ledger_submit(vol->ledger, volume_now(vol), &d.change);
 	}

@@ -13,7 +13,7 @@ int receiving_read(struct cluster *cl, const struct nodes *nodes, const struct m
 int receiving_explain(struct cluster *cl, const char *volume, const struct xbd_book_receive *note);
 /*
  * Before a volume is opened for clients, so that a running receive is not fenced. It passes if the
- * stores cannot tell: the owner checks again.
+ * stores cannot tell: the owner checks again. That also undoes a restore that has stopped.
  */
 int receiving_check_none(struct cluster *cl, const struct meta_volume *v);
 

@@ -105,7 +105,8 @@ static void clean_up(struct ledger *l)
 
 	if (!l->needs_sweep || l->now < l->retry_at)
 		return;
-	err = ledger_undo(l) ?: ledger_write_lost(l) ?: ledger_drop_base(l) ?: ledger_sweep(l);
+	err = ledger_undo(l) ?: ledger_write_lost(l) ?: ledger_undo_replacement(l);
+	err = err ?: ledger_drop_base(l) ?: ledger_sweep(l);
 	l->needs_sweep = err;
 	if (err && err != -EINPROGRESS)
 		l->retry_at = l->now + LEDGER_RETRY_NS;
@@ -125,7 +126,8 @@ static bool advance(struct ledger *l)
 			co_cuts_changed(l->co, l->now);
 		}
 		clean_up(l);
-		l->running = l->io ? NULL : LIST_FIRST(struct ledger_change, &l->queued, link);
+		if (!l->io && !l->live.awaits_shards)
+			l->running = LIST_FIRST(struct ledger_change, &l->queued, link);
 	}
 	if (!l->running)
 		return false;

@@ -39,6 +39,9 @@ struct live_base {
 	const struct ledger_change *rollback; /* that holds the clients; it may have ended */
 	const struct ledger_change *closing;  /* that refuses them for a mirror; likewise */
 	bool refuses;
+	uint32_t undoing;   /* the block of the base that ledger_undo_replacement() has written */
+	uint32_t undone;    /* ... and that of its snapshot, once the head names it */
+	bool awaits_shards; /* for that; so do all changes */
 };
 
 struct ledger {
@@ -116,6 +119,9 @@ bool ledger_role_refuses(const struct ledger *l, const struct xbd_book_mirror *m
 /* Starts the write that ends a finished flattening; 0 = there is none. */
 int ledger_drop_base(struct ledger *l);
 void ledger_follow_base(struct ledger *l);
+
+/* rebase.c: starts a write that undoes a restore whose process is gone; 0 = there is none. */
+int ledger_undo_replacement(struct ledger *l);
 
 /* lost.c */
 /* At the end of loading: replaces a lost head or note of a receive. 0, or -XBD_ECORRUPT. */

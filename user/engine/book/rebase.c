@@ -39,6 +39,29 @@ static int step_set_base(struct ledger *l, struct ledger_change *c)
 
 const struct ledger_kind ledger_set_base_kind = {sizeof(struct ledger_set_base), step_set_base};
 
+static struct xbd_book_base describe_base(const struct ledger *l, uint32_t no)
+{
+	const struct xbd_book_snapshot *s = l->block[no];
+	const struct xbd_book_base *below = s->base ? l->block[s->base] : NULL;
+
+	return (struct xbd_book_base){.magic = XBD_BOOK_BASE_MAGIC,
+				      .block = no,
+				      .volume = l->volume,
+				      .snapshot = s->id,
+				      .size = s->size,
+				      .depth = 1 + (below ? below->depth : 0)};
+}
+
+static struct xbd_book_head make_restored_head(const struct ledger *l, uint32_t base)
+{
+	struct xbd_book_head head = ledger_head(l);
+
+	head.base = base;
+	head.flags |= XBD_HEAD_FLATTENS;
+	head.hints = ledger_stays_linked(l) ? XBD_HINT_STAYS_LINKED : 0;
+	return head;
+}
+
 enum { ROLLBACK_BEGINS, ROLLBACK_PREPARES, ROLLBACK_COMMITS };
 
 static int begin_rollback(struct ledger *l, struct ledger_rollback *r)
@@ -76,12 +99,7 @@ static int begin_rollback(struct ledger *l, struct ledger_rollback *r)
 			       "snapshot %s depends on a chain of %u others, which is the limit: "
 			       "restore an older one",
 			       s->name, below->depth);
-	r->base = (struct xbd_book_base){.magic = XBD_BOOK_BASE_MAGIC,
-					 .block = no,
-					 .volume = l->volume,
-					 .snapshot = s->id,
-					 .size = s->size,
-					 .depth = 1 + (below ? below->depth : 0)};
+	r->base = describe_base(l, no);
 	r->begun_ns = l->now;
 	l->live.rollback = c;
 	c->state = ROLLBACK_PREPARES;
@@ -113,9 +131,7 @@ static int step_rollback(struct ledger *l, struct ledger_change *c)
 	if (c->state != ROLLBACK_COMMITS)
 		return (c->state == ROLLBACK_BEGINS ? begin_rollback(l, r) : 0)
 			       ?: prepare_rollback(l, r);
-	head.base = r->block;
-	head.flags |= XBD_HEAD_FLATTENS;
-	head.hints = ledger_stays_linked(l) ? XBD_HINT_STAYS_LINKED : 0;
+	head = make_restored_head(l, r->block);
 	head.rollback = c->id;
 	if (GUARD(ROLLBACK_DISPLACES, true))
 		(void)writers_apply(&writers, &(struct writers_news){.event = WRITERS_BEGINS});
@@ -123,6 +139,54 @@ static int step_rollback(struct ledger *l, struct ledger_change *c)
 }
 
 const struct ledger_kind ledger_rollback_kind = {sizeof(struct ledger_rollback), step_rollback};
+
+/* It has nothing that the volume lacks now, and would displace the snapshot of an earlier restore.
+ */
+static int hide_undone(struct ledger *l)
+{
+	const uint32_t no = l->live.undone;
+	struct xbd_book_snapshot s;
+
+	l->live.undone = 0;
+	XBD_ASSERT(l->block[no]);
+	s = *(const struct xbd_book_snapshot *)l->block[no];
+	s.flags |= XBD_SNAPSHOT_HIDDEN;
+	return s.holds[0] ? 0 : ledger_write(l, no, &s, sizeof(s));
+}
+
+/* The note has kept all clients out, so this can be repeated, and needs no new epoch. */
+int ledger_undo_replacement(struct ledger *l)
+{
+	const struct xbd_book_receive *note = ledger_get_receive(l);
+	struct live_base *b = &l->live;
+	uint64_t upto[XBD_BOOK_SHARDS];
+	struct xbd_book_head head;
+	struct xbd_book_base base;
+	uint32_t no;
+
+	b->awaits_shards = false;
+	if (b->undone && !note)
+		return hide_undone(l);
+	if (!b->cfg.effects || ledger_hold(l) != LEDGER_HOLDS_RECEIVING ||
+	    !GUARD(OWNER_UNDOES_RESTORE, note->is_replacing) ||
+	    !(no = ledger_find_id(l, &note->from)))
+		return 0;
+	if (b->undoing && ledger_head(l).base == b->undoing) {
+		b->undone = no;
+		return ledger_write(l, XBD_BOOK_RECEIVE, NULL, 0);
+	}
+	if (b->undoing && l->block[b->undoing]) {
+		head = make_restored_head(l, b->undoing);
+		return write_head(l, &head);
+	}
+	base = describe_base(l, no);
+	b->awaits_shards = !co_bound_versions(l->co, upto);
+	if (b->awaits_shards)
+		return -EAGAIN;
+	memcpy(base.upto, upto, sizeof(upto));
+	b->undoing = ledger_find_free(l, XBD_BOOK_BASES, XBD_BOOK_PINS - XBD_BOOK_BASES);
+	return b->undoing ? ledger_write(l, b->undoing, &base, sizeof(base)) : 0;
+}
 
 static int report_progress(struct ledger *l, struct ledger_change *c)
 {

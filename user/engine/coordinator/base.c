@@ -71,6 +71,14 @@ static bool has_data_requests(const struct co *co)
 	return false;
 }
 
+static void list_versions(const struct co *co, uint64_t upto[XBD_BOOK_SHARDS])
+{
+	for (uint32_t i = 0; i < XBD_BOOK_SHARDS; i++)
+		upto[i] = i < co->cfg.nshards
+				  ? XBD_VER(co->shards[i].epoch, co->shards[i].writes.seq)
+				  : 0;
+}
+
 int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_SHARDS])
 {
 	struct co_shard *first = co->shards;
@@ -97,13 +105,16 @@ int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_S
 	}
 	first->recovery.last_written = first->epoch;
 	err = co_flatten_rewrite(co);
-	if (err)
-		return err;
-	for (uint32_t i = 0; i < XBD_BOOK_SHARDS; i++)
-		upto[i] = i < co->cfg.nshards
-				  ? XBD_VER(co->shards[i].epoch, co->shards[i].writes.seq)
-				  : 0;
-	return 0;
+	if (!err)
+		list_versions(co, upto);
+	return err;
+}
+
+bool co_bound_versions(const struct co *co, uint64_t upto[XBD_BOOK_SHARDS])
+{
+	XBD_ASSERT(co->base.is_expected);
+	list_versions(co, upto);
+	return co_is_serving(co);
 }
 
 void co_cancel_rollback(struct co *co)

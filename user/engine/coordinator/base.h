@@ -49,6 +49,8 @@ int co_set_base(struct co *co, uint64_t now_ns, const struct co_base *base);
  */
 int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_SHARDS]);
 void co_cancel_rollback(struct co *co);
+/* The same bounds before the first co_set_base, when no client has been served. False: not yet. */
+bool co_bound_versions(const struct co *co, uint64_t upto[XBD_BOOK_SHARDS]);
 
 /* Starts to copy the inherited blocks, or resumes that after an error. Needs no key. */
 void co_flatten(struct co *co, uint64_t now_ns);

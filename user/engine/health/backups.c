@@ -10,12 +10,21 @@
 #define LATE_MIN_S 300u	 /* the timer, a retry and the clocks of other hosts */
 #define SHIFT_S	   3600u /* of summer time */
 
+static bool has_time_after(const char *prefix, const char *name)
+{
+	const size_t len = strlen(prefix);
+
+	return !strncmp(name, prefix, len) && strlen(name) == len + strlen("2027-01-04T020000Z");
+}
+
 bool backup_owns_snapshot(const char *name)
 {
-	const size_t len = strlen(BACKUP_SNAPSHOT_PREFIX);
+	return has_time_after(BACKUP_SNAPSHOT_PREFIX, name);
+}
 
-	return !strncmp(name, BACKUP_SNAPSHOT_PREFIX, len) &&
-	       strlen(name) == len + strlen("2027-01-04T020000Z");
+bool undo_owns_snapshot(const char *name)
+{
+	return has_time_after(UNDO_SNAPSHOT_PREFIX, name);
 }
 
 static bool differs(uint32_t saved, uint32_t present)

@@ -9,9 +9,12 @@
 #define RESTORING_RANDOM 8u	      /* characters at the end of its name */
 
 #define BACKUP_SNAPSHOT_PREFIX "xbd-backup-"
+#define UNDO_SNAPSHOT_PREFIX   "xbd-undo-"
 
 /* Was the snapshot of this name taken for a backup? */
 bool backup_owns_snapshot(const char *name);
+/* ... or before a restore or a rollback? Both kinds are deleted when space is short. */
+bool undo_owns_snapshot(const char *name);
 
 /* Digests of a schedule's volumes, and of the changes of their keys. 0 = not known. */
 struct backup_contents {

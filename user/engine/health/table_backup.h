@@ -30,6 +30,9 @@
 	  "run \"systemctl enable --now xbd-backup.timer\" there")                                 \
 	X(RESTORE_UNFINISHED, DEGRADED, "volume", "it is left of a restore that has stopped",      \
 	  "repeat \"xbd backup restore\", or run \"xbd volume delete {other} --with-snapshots\"")  \
+	X(RESTORE_STOPPED, NOTE, "volume",                                                         \
+	  "a restore into it has stopped, so it has its former content",                           \
+	  "repeat \"xbd backup restore --replace\", unless that content should stay")              \
 	X(BACKUP_OVERDUE, DEGRADED, "volume", "its backup is overdue: {reason}",                   \
 	  "see \"systemctl status xbd-backup.timer xbd-backup\" on host {address}, or run \"xbd "  \
 	  "backup add {other}\" on another host")

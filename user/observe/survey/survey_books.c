@@ -33,7 +33,9 @@ static void check_receive(struct survey *s, const struct copies *c, const struct
 	note.name[sizeof(note.name) - 1] = 0;
 	if (!note.magic || (copies_are_owned(c) && !(r && report_has_exited(r))))
 		return;
-	if (!strncmp(c->v->name, RESTORING_PREFIX, strlen(RESTORING_PREFIX)))
+	if (note.is_replacing)
+		FINDINGS_ADD(&s->findings, RESTORE_STOPPED, 0);
+	else if (!strncmp(c->v->name, RESTORING_PREFIX, strlen(RESTORING_PREFIX)))
 		FINDINGS_ADD(&s->findings, RESTORE_UNFINISHED, .other = c->v->name);
 	else
 		FINDINGS_ADD(&s->findings, RECEIVE_UNFINISHED, .reason = note.name,

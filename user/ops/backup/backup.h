@@ -7,7 +7,7 @@
  *	run.c        writes one backup; snapshots.c: the snapshots on which the next one builds
  *	stock.c      tells the status what a folder has
  *	restore.c    creates volumes from backups; restore_plan.c: whether and where
- *	image.c      restores into a file; chain.c: the streams that both read
+ *	replace.c    restores into existing volumes; image.c: into a file; chain.c: what all read
  *	folder.c     reads the files; folder_write.c: changes them; manifest.c: their description
  *	series.c     sans-I/O: chains and retention; choice.c: the backups that a restore takes
  */
@@ -82,10 +82,14 @@ struct restore {
 	const struct backup *backup; /* it can be restored */
 	const struct backup_file *file;
 	struct volume_request request; /* with the name of the new volume */
-	bool is_done;		       /* out */
+	bool may_replace, force;
+	bool replaces;		     /* after backup_plan_restore: the volume exists */
+	bool is_done;		     /* out */
+	char undo[XBD_NAME_MAX + 1]; /* out: the snapshot of the content that was replaced */
 
 	/* private */
 	uint32_t hold; /* 0 = it has none */
+	struct xbd_uuid replaced;
 	char temporary[XBD_NAME_MAX + 1];
 	struct lock_holder *announcement;
 };
@@ -97,7 +101,7 @@ struct restores {
 };
 
 enum restore_target {
-	TARGET_IS_FREE,
+	TARGET_IS_FREE, /* or it is to be replaced */
 	TARGET_IS_RESTORED,
 	TARGET_WAS_WRITTEN, /* after its restore from this backup; cl->why explains */
 };
@@ -107,10 +111,18 @@ enum restore_target {
  * the request with the placement that the volume had.
  */
 int backup_plan_restore(struct cluster *cl, struct restore *r);
+/* For a replacement: changes the name of a backup's volume to the one that it has now. */
+int backup_follow_rename(struct cluster *cl, const struct xbd_uuid *volume,
+			 char name[XBD_NAME_MAX + 1]);
 /* Keeps retention from the backups, until each is restored. If that fails, they stay for a day. */
 void backup_hold_all(struct cluster *cl, struct restores *all);
 /* group: a part of all. Its volumes get their names only when all of them are complete. */
 int backup_restore_group(struct cluster *cl, struct restores *all, struct restores group);
+/* Returns err, and makes cl->why name the volume. */
+int backup_blame(struct cluster *cl, const struct restore *r, int err);
+/* For backup_restore_group. *is_damaged: a backup is the cause of the error. */
+int backup_replace_group(struct cluster *cl, struct restores *all, struct restores group,
+			 bool *is_damaged);
 /* Writes a new raw image of *size bytes, with the settings' key. It needs no plan or hold. */
 int backup_restore_image(struct cluster *cl, struct restore *r, const char *path, uint64_t *size);
 

@@ -180,3 +180,9 @@ void backup_chain_free(struct backup_chain *c)
 {
 	free(c->headers);
 }
+
+int backup_chain_follow(struct transfer *t)
+{
+	backup_chain_note_progress(t->ctx, t->stream.bytes);
+	return 0;
+}

@@ -28,6 +28,9 @@ int backup_chain_read(struct cluster *cl, struct backup_chain *c);
 void backup_chain_add_keys(struct backup_chain *c, const struct xbd_book_keys *keys);
 /* Renews the holds, and reports. bytes: read of the current stream. */
 void backup_chain_note_progress(struct backup_chain *c, uint64_t bytes);
+/* The same as transfer.progress, with the chain as transfer.ctx. */
+struct transfer;
+int backup_chain_follow(struct transfer *t);
 /* After an error with layers.is_damaged: marks the backup, and names it. */
 int backup_chain_explain_damage(struct cluster *cl, const struct backup_chain *c, int err);
 

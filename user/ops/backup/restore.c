@@ -102,17 +102,11 @@ static void add_present_keys(struct cluster *cl, struct backup_chain *c)
 		backup_chain_add_keys(c, &keys);
 }
 
-static int note_progress(struct transfer *t)
-{
-	backup_chain_note_progress(t->ctx, t->stream.bytes);
-	return 0;
-}
-
 static int receive_chain(struct cluster *cl, struct backup_chain *c)
 {
 	const char *volume = c->r->temporary;
 	const struct backup_file *file = c->r->file;
-	struct receive x = {.transfer = {cl, volume, -1, note_progress, .ctx = c},
+	struct receive x = {.transfer = {cl, volume, -1, backup_chain_follow, .ctx = c},
 			    .request = c->r->request,
 			    .input_bytes = c->layers.n == 1 ? file->bytes : file->data_bytes,
 			    .layers = &c->layers};
@@ -145,7 +139,7 @@ static int fill_volume(struct cluster *cl, struct restores *all, struct restore 
 
 static void end_restore(struct cluster *cl, struct restore *r, bool keeps_hold)
 {
-	if (r->announcement && !r->is_done && delete_temporary(cl, r->temporary))
+	if (r->announcement && !r->is_done && !r->replaces && delete_temporary(cl, r->temporary))
 		cluster_note(cl, "the next restore deletes volume %s: %s", r->temporary, cl->why);
 	lock_holder_free(r->announcement);
 	r->announcement = NULL;
@@ -155,11 +149,6 @@ static void end_restore(struct cluster *cl, struct restore *r, bool keeps_hold)
 	r->hold = 0;
 }
 
-static int blame(struct cluster *cl, const struct restore *r, int err)
-{
-	return err ? cluster_fail(cl, err, "volume %s: %s", r->request.name, cl->why) : 0;
-}
-
 int backup_restore_group(struct cluster *cl, struct restores *all, struct restores group)
 {
 	bool is_damaged = false;
@@ -167,11 +156,18 @@ int backup_restore_group(struct cluster *cl, struct restores *all, struct restor
 	int err = 0;
 
 	FOR_EACH (r, group)
-		err = err ?: blame(cl, r, begin_restore(cl, r));
+		err = err ?: backup_blame(cl, r, begin_restore(cl, r));
 	FOR_EACH (r, group)
-		err = err ?: blame(cl, r, fill_volume(cl, all, r, &is_damaged));
+		if (!r->replaces)
+			err = err ?: backup_blame(cl, r, fill_volume(cl, all, r, &is_damaged));
+	err = err ?: backup_replace_group(cl, all, group, &is_damaged);
 	FOR_EACH (r, group) {
-		err = err ?: blame(cl, r, volume_rename(cl, r->temporary, r->request.name, false));
+		if (r->replaces)
+			continue;
+		err = err
+			      ?: backup_blame(
+					 cl, r,
+					 volume_rename(cl, r->temporary, r->request.name, false));
 		r->is_done = !err;
 	}
 	first = cluster_save_failure(cl, err);

@@ -2,6 +2,7 @@
 /* Whether a volume can be restored under its name, and where its replicas go. */
 #include "base/guard.h"
 #include "base/plural.h"
+#include "control/query/ancestry.h"
 #include "control/query/mirrors.h"
 #include "ops/backup/backup.h"
 #include "ops/backup/snapshots.h"
@@ -28,18 +29,19 @@ static int check_existing(struct cluster *cl, const struct meta_volume *v, const
 	int res = find_restored(cl, v, r->file, &s);
 
 	if (!res)
-		return cluster_fail(
-			cl, -XBD_EEXISTS,
-			"volume %s exists, and is never overwritten: rename it, or add --prefix",
-			v->name);
+		return cluster_fail(cl, -XBD_EEXISTS,
+				    "volume %s exists: add --replace to put it back, or --prefix "
+				    "for a new volume",
+				    v->name);
 	if (res > 0)
 		res = GUARD(RESTORE_IS_UNCHANGED, backup_was_written_since(cl, v, &s));
 	if (res <= 0)
 		return res ?: TARGET_IS_RESTORED;
-	cluster_fail(cl, -XBD_EEXISTS,
-		     "volume %s was written since its restore from this backup: add --prefix, or "
-		     "only to discard the changes, run \"xbd snapshot rollback %s@%s\"",
-		     v->name, v->name, s.name);
+	cluster_fail(
+		cl, -XBD_EEXISTS,
+		"volume %s was written since its restore from this backup: add --replace to put it "
+		"back, or --prefix for a new volume",
+		v->name);
 	return TARGET_WAS_WRITTEN;
 }
 
@@ -124,5 +126,36 @@ int backup_plan_restore(struct cluster *cl, struct restore *r)
 	err = cluster_get_volume(cl, r->request.name, &v);
 	if (err == -XBD_ENOTFOUND)
 		return plan_placement(cl, r);
-	return err ?: check_existing(cl, &v, r);
+	r->replaces = !err && r->may_replace;
+	r->replaced = v.uuid;
+	return err || r->replaces ? err : check_existing(cl, &v, r);
+}
+
+int backup_follow_rename(struct cluster *cl, const struct xbd_uuid *volume,
+			 char name[XBD_NAME_MAX + 1])
+{
+	AUTO(meta_volumes) all = {0};
+	int err = cluster_open(cl, false) ?: cluster_list_volumes(cl, &all);
+	const struct meta_volume *original = ancestry_find(all.at, all.n, volume);
+
+	if (err || !original || meta_is_hidden(original))
+		return err;
+	FOR_EACH (v, all)
+		if (GUARD(REPLACE_NEVER_GUESSES, v != original && !strcmp(v->name, name)))
+			return cluster_fail(cl, -XBD_EEXISTS,
+					    "the backup is of volume %s, whose former name %s "
+					    "another volume has now: rename or delete one of them",
+					    original->name, name);
+	memcpy(name, original->name, sizeof(original->name));
+	return 0;
+}
+
+int backup_blame(struct cluster *cl, const struct restore *r, int err)
+{
+	char subject[XBD_NAME_MAX + sizeof("volume ")];
+	const size_t len = (size_t)snprintf(subject, sizeof(subject), "volume %s", r->request.name);
+
+	if (!err || (!strncmp(cl->why, subject, len) && strchr(": ", cl->why[len])))
+		return err;
+	return cluster_fail(cl, err, "%s: %s", subject, cl->why);
 }

@@ -46,6 +46,19 @@ int backup_find_snapshot(struct cluster *cl, const struct meta_volume *v, const 
 	return err;
 }
 
+int backup_find_restored(struct cluster *cl, const struct meta_volume *v, struct xbd_uuid *out)
+{
+	AUTO(book_blocks) book = {0};
+	const int err = read_snapshots(cl, v, &book);
+
+	FOR_EACH (b, book)
+		if (backup_owns_snapshot(b->snapshot.name)) {
+			*out = b->snapshot.id;
+			return 1;
+		}
+	return err;
+}
+
 static int take_answer(void *is_written, struct wire_call *call)
 {
 	*(bool *)is_written |= !call->err && call->info.flags & XBD_INFO_WRITTEN;
@@ -110,7 +123,7 @@ static bool is_short(const struct node_live *live)
 }
 
 /* Within the size of a volume that is not thin, its snapshots take no other volume's space. */
-static bool takes_scarce_space(const struct copies *c, const struct nodes *nodes)
+bool backup_takes_scarce_space(const struct copies *c, const struct nodes *nodes)
 {
 	FOR_ALL_MEMBERS (c->v, i, k) {
 		const struct meta_node *n = nodes_find(nodes, node_in(c->v, i, k));
@@ -133,7 +146,7 @@ static bool holds_scarce_space(struct cluster *cl, const struct nodes *nodes,
 	for (size_t i = 0; i < nodes->n; i++)
 		is_any_short |= is_short(&nodes->live[i]);
 	return is_any_short && !copies_ask(&c, cl, nodes, v) &&
-	       !cuts_survey_all(&c, 1, cl, nodes) && takes_scarce_space(&c, nodes);
+	       !cuts_survey_all(&c, 1, cl, nodes) && backup_takes_scarce_space(&c, nodes);
 }
 
 int backup_release_space(struct cluster *cl, const char *volume)

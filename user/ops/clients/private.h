@@ -19,7 +19,7 @@ struct edit {
 
 typedef int edit_fn(struct edit *e, json_t *record);
 edit_fn edit_add_client, edit_grant, edit_revoke, edit_rekey, edit_confirm, edit_remove,
-	edit_expose;
+	edit_expose, edit_renew;
 /* Reads the record, edits it and commits a change; repeats if another writer was faster. */
 int edit_record(struct edit *e, edit_fn *edit);
 

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/clients/publish.h"
 
+#include "base/guard.h"
 #include "base/json_items.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "control/query/daemons.h"
 #include "control/query/look_up.h"
+#include "control/query/portals.h"
 #include "control/query/service.h"
 #include "control/query/take_over.h"
 #include "ops/clients/private.h"
@@ -89,6 +91,71 @@ int volume_unpublish(struct cluster *cl, const char *volume, const struct client
 	AUTO(meta_volume) v = {0};
 
 	return cluster_get_volume(cl, volume, &v) ?: revoke_access(cl, &v, r, edit_revoke);
+}
+
+static const json_t *list_clients(const struct meta_clients *all, const struct meta_volume *v)
+{
+	return json_object_get(meta_clients_find_grant(all->record, &v->uuid), "clients");
+}
+
+static bool has_path(json_t *portals, const char *client, const struct meta_volume *v, bool force)
+{
+	char tag[PORTAL_TAG_LEN + 1];
+	const char *host;
+	json_t *report;
+
+	portal_name_path(client, UUID_TEXT(&v->uuid), tag);
+	json_object_foreach(portals, host, report)
+	{
+		if (portal_has_path(report, "nbd", tag) ||
+		    (!force && portal_has_path(report, "lost", tag)))
+			return true;
+	}
+	return portals_have_path(portals, client, UUID_TEXT(&v->uuid));
+}
+
+int clients_check_gone(struct cluster *cl, const struct meta_volume *v, bool force)
+{
+	AUTO(meta_clients) all = {0};
+	json_auto_t *portals = NULL;
+	int err = clients_load(cl, &all);
+
+	if (!err && list_clients(&all, v))
+		err = portals_load(cl, &portals);
+	FOR_ITEMS (name, err ? NULL : list_clients(&all, v))
+		if (has_path(portals, json_string_value(name), v, force))
+			return cluster_fail(cl, -EBUSY,
+					    "volume %s is published to client %s, which has not "
+					    "disconnected: shut that down, or unmount it there and "
+					    "run \"xbd volume unpublish %s %s\"",
+					    v->name, json_string_value(name), v->name,
+					    json_string_value(name));
+	return err;
+}
+
+/* The volume's table of writers keeps out the clients of NBD. */
+int clients_detach(struct cluster *cl, const struct meta_volume *v, bool force)
+{
+	AUTO(meta_clients) all = {0};
+	int err = clients_load(cl, &all);
+	struct meta_client c;
+
+	FOR_ITEMS (name, err ? NULL : list_clients(&all, v)) {
+		const struct client_request r = {.name = json_string_value(name), .force = force};
+
+		if (err ||
+		    !meta_client_read(meta_clients_find(all.record, "clients", "name", r.name),
+				      &c) ||
+		    !GUARD(NEW_CONTENT_NEW_GRANT, *c.nqn))
+			continue;
+		err = revoke_access(cl, v, &r, edit_renew);
+		if (!err && (c.uses_tls || c.uses_nbd))
+			cluster_note(cl,
+				     "client %s has a new TLS key for volume %s: run the script of "
+				     "\"xbd volume publish %s %s\" there again",
+				     r.name, v->name, v->name, r.name);
+	}
+	return err;
 }
 
 int client_rekey(struct cluster *cl, const struct client_request *r)

@@ -28,5 +28,10 @@ void volume_prepare_tcp(struct cluster *cl, const char *volume);
 
 /* Could this host serve the volume to a remote client now? It also works without etcd. */
 int volume_probe(struct cluster *cl, const char *volume);
+/* Before the volume gets other content. -EBUSY: a client has a path; without force, also a lost
+ * one. */
+int clients_check_gone(struct cluster *cl, const struct meta_volume *v, bool force);
+/* The grants stay, but no earlier connection returns, with the former content in its caches. */
+int clients_detach(struct cluster *cl, const struct meta_volume *v, bool force);
 
 #endif

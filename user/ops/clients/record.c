@@ -208,6 +208,17 @@ int edit_revoke(struct edit *e, json_t *record)
 	return err;
 }
 
+int edit_renew(struct edit *e, json_t *record)
+{
+	json_t *grant = meta_clients_find_grant(record, &e->v->uuid);
+	json_t *entry = find_client(e, record);
+
+	if (!entry || meta_grant_find_client(grant, e->r->name) < 0)
+		return 0;
+	renew_generation(e, grant);
+	return note_unconfirmed(e, record, entry);
+}
+
 int edit_rekey(struct edit *e, json_t *record)
 {
 	json_t *entry = find_client(e, record);

@@ -7,6 +7,7 @@
 #include "base/sector.h"
 #include "control/query/mirrors.h"
 #include "control/query/receiving.h"
+#include "engine/book/bases.h"
 #include "ops/snapshot_limits.h"
 
 static int check_shape(struct target *t, const struct xbd_stream_header *h)
@@ -181,4 +182,51 @@ int admit_stream(struct target *t, const struct xbd_stream_header *h)
 	/* Nothing else writes to a secondary. */
 	return t->transfer->is_mirror ? target_await_short_chain(t)
 				      : GUARD(STREAM_BASE_UNCHANGED, check_unchanged(t, h));
+}
+
+static bool shares_key(const struct target *t, const struct layers *l)
+{
+	const struct xbd_book_keyring ring = ledger_keyring(t->vol.ledger);
+
+	for (size_t i = 0; i < l->nkeys; i++)
+		if (keyring_is_related(&ring, &l->keys[i]))
+			return true;
+	return false;
+}
+
+/* NULL = there is none. */
+static const char *find_mismatch(const struct target *t, const struct layers *l, bool is_original)
+{
+	const struct xbd_stream_header *h = &l->merged;
+	const struct meta_volume *v = &t->plan.v;
+	const uint32_t sent = sector_size_of_shift(h->full.sector_shift);
+
+	if (v->encrypted != !!l->nkeys)
+		return v->encrypted ? "is encrypted" : "is not encrypted";
+	if (v->encrypted && !is_original && !shares_key(t, l))
+		return "has another key";
+	if (sent && sector_size_of(&v->uuid) && sent != sector_size_of(&v->uuid))
+		return "has another sector size";
+	return size_without_padding(&v->uuid, v->size) < h->size - h->full.padding * SECTOR_SMALL
+		       ? "is smaller"
+		       : NULL;
+}
+
+int admit_replacement(struct target *t, const struct layers *l, bool is_original)
+{
+	const struct xbd_book_receive *note = ledger_get_receive(t->vol.ledger);
+	const char *mismatch = find_mismatch(t, l, is_original);
+	struct cluster *cl = t->transfer->cl;
+
+	if (note && !note->is_replacing)
+		return receiving_explain(cl, t->plan.v.name, note);
+	if (GUARD(REPLACEMENT_FITS, mismatch != NULL))
+		return cluster_fail(cl, -EINVAL,
+				    "the backup is of another volume, and this one %s: rename it, "
+				    "or give --prefix in place of --replace",
+				    mismatch);
+	if (!ledger_find_free(t->vol.ledger, XBD_BOOK_BASES, XBD_BOOK_PINS - XBD_BOOK_BASES))
+		return cluster_fail(cl, -EMLINK,
+				    "too many of its snapshots depend on rollbacks: delete some");
+	return note ? 0 : target_await_short_chain(t);
 }

@@ -17,6 +17,7 @@ struct layers {
 	size_t nkeys;
 	/* Returns a descriptor for the stream with the header at[current], or an error. */
 	int (*open)(struct layers *l);
+	bool replaces; /* the volume does not start empty */
 
 	/* Results. */
 	size_t current;
@@ -26,6 +27,7 @@ struct layers {
 	/* private */
 	struct xbd_stream_header merged;
 	uint64_t *is_known; /* by block: a newer stream has it */
+	uint64_t *has_data; /* if it replaces: layers_take has returned the block */
 };
 
 /* 0 or -ENOMEM; layers_free follows either. */
@@ -33,5 +35,7 @@ int layers_init(struct layers *l);
 void layers_free(struct layers *l);
 /* Takes the next data that no newer stream has replaced out of `rest`. False: there is no more. */
 bool layers_take(struct layers *l, struct stream_run *rest, struct stream_run *out);
+/* After all streams: the first zeroes from run->offset + run->len on, below `size`. */
+bool layers_next_gap(const struct layers *l, uint64_t size, struct stream_run *run);
 
 #endif

@@ -6,4 +6,4 @@ stream_format = declare_dependency(link_with: lib_stream_format, include_directo
     dependencies: [config, dep_crypto])
 
 ops_src += files('abort.c', 'admit.c', 'changes.c', 'compare.c', 'keys.c', 'layers.c', 'pipe.c', 'receive.c', 'send.c',
-    'target.c', 'verify.c')
+    'target.c', 'target_book.c', 'verify.c')

@@ -372,24 +372,39 @@ static int await_layer(struct receiver *x)
 {
 	struct target *t = x->target;
 
-	if (t->is_paused && !t->plan.v.thin && loop_now(x->loop) - t->active_ns > FREEING_NS)
+	if (t->is_paused && !t->plan.v.thin && !x->r->layers->replaces &&
+	    loop_now(x->loop) - t->active_ns > FREEING_NS)
 		t->credit = GUARD(RESTORE_TAKES_MARGIN, t->plan.v.size);
 	return await_input(x);
 }
 
+static int write_run(struct receiver *x, struct stream_run *run)
+{
+	struct layers *l = x->r->layers;
+	struct stream_run piece;
+	int err = 0;
+
+	while (!err && layers_take(l, run, &piece))
+		if (l->replaces)
+			err = target_update(x->target, piece);
+		else
+			target_write(x->target, &piece);
+	return err;
+}
+
 static int write_layer(struct receiver *x)
 {
-	struct stream_run run, piece;
+	struct stream_run run;
 	int res = 0;
 
-	while (res >= 0 && (!is_complete(x) || x->target->count)) {
+	while (!res && (!is_complete(x) || x->target->count)) {
 		res = x->target->count + LAYERS_PIECES <= TARGET_WRITES ? parse_next(x, &run) : 0;
-		if (!res && (!is_complete(x) || x->target->count))
+		if (res > 0)
+			res = write_run(x, &run);
+		else if (!res && (!is_complete(x) || x->target->count))
 			res = await_layer(x);
-		while (res > 0 && layers_take(x->r->layers, &run, &piece))
-			target_write(x->target, &piece);
 	}
-	return res < 0 ? res : 0;
+	return res;
 }
 
 static int receive_layer(struct receiver *x)
@@ -414,6 +429,19 @@ static int receive_layer(struct receiver *x)
 	return err;
 }
 
+int target_receive_layers(struct target *t, struct layers *l)
+{
+	struct receiver x = {&(struct receive){.layers = l}, t->transfer, .loop = t->loop,
+			     .target = t};
+	int err = 0;
+
+	for (size_t left = l->n; !err && left; left--) {
+		l->current = left - 1;
+		err = receive_layer(&x);
+	}
+	return err;
+}
+
 static int store_keys(struct receiver *x, const struct xbd_book_keys *keys)
 {
 	struct ledger_receive change = {
@@ -432,10 +460,7 @@ static int receive_layers(struct receiver *x)
 	err = err ?: create_volume(x) ?: open_target(x) ?: begin(x);
 	for (size_t i = 0; !err && i < l->nkeys; i++)
 		err = store_keys(x, &l->keys[i]);
-	for (size_t left = l->n; !err && left; left--) {
-		l->current = left - 1;
-		err = receive_layer(x);
-	}
+	err = err ?: target_receive_layers(x->target, l);
 	layers_free(l);
 	if (err)
 		return err;

@@ -6,7 +6,7 @@
  *	receive.c   applies a stream to a volume; abort.c undoes that
  *	verify.c    checks a stream without a cluster
  *	admit.c     whether a stream fits a volume; compare.c: whether the volume has changed
- *	target.c    the open volume of a receive; keys.c: its keys
+ *	target.c    the open volume of a receive; target_book.c, keys.c: its book and keys
  *	changes.c   reads the blocks that differ between two snapshots
  *	pipe.c      the file descriptor, on the event loop
  *	format.c    sans-I/O: the writer and the parser; layers.c: several streams as one

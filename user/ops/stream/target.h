@@ -15,7 +15,7 @@
 struct target_write {
 	struct blk_request req;
 	struct iovec iov;
-	bool is_pending;
+	bool is_pending, compares;
 };
 
 struct target {
@@ -34,6 +34,7 @@ struct target {
 	struct target_write writes[TARGET_WRITES]; /* a ring, in the order of submission */
 	uint32_t first, count;
 	uint32_t held;		  /* the last of them wait for space */
+	uint32_t comparing;	  /* so many are reads of target_update() */
 	struct stream_run zeroes; /* the rest of a run that had no room in the ring */
 	uint64_t work;		  /* changes with the book, and as a restore is copied */
 	uint64_t active_ns;	  /* when the last of them completed, or none was in flight */
@@ -56,6 +57,8 @@ static inline bool target_has_room(const struct target *t)
 }
 /* Starts a write, and copies its data. It waits while stores have only the clients' space left. */
 void target_write(struct target *t, const struct stream_run *run);
+/* The same for only the blocks of data that the volume lacks. Waits for room itself. */
+[[nodiscard]] int target_update(struct target *t, struct stream_run run);
 /* The offset of the first write that has not succeeded; `otherwise` if all have. */
 uint64_t target_first_unwritten(const struct target *t, uint64_t otherwise);
 /* Waits for the writes in flight. */
@@ -66,7 +69,11 @@ void target_resume_writes(struct target *t);
 /* 1, or 0 if the whole volume reads as zeroes, or an error. */
 int target_has_data(struct target *t);
 
-/* Queues a change of the book. Gives it an id; later calls with it return its state. */
+/* Returns err, which is final, with cl->why. */
+int target_fail(struct target *t, int err);
+
+/* target_book.c: queues a change of the book. Gives it an id; later calls with it return its state.
+ */
 const struct ledger_change *target_submit(struct target *t, struct ledger_change *change);
 /* Makes cl->why from a change that has failed, or from NULL. */
 int target_explain(struct target *t, const struct ledger_change *change);
@@ -79,6 +86,8 @@ int target_run_request(void *ctx, const json_t *request, json_t **reply);
 /* receive.c: applies the next stream of the pipe to a mirror's secondary. */
 struct pipe;
 int target_receive(struct target *t, struct pipe *pipe);
+/* The same for all layers, after layers_init(). It makes no change of the book. */
+int target_receive_layers(struct target *t, struct layers *l);
 /* abort.c: returns to a snapshot, or with a zero ID to zeroes. then: the note afterwards. */
 int target_restore(struct target *t, const struct xbd_uuid *older,
 		   const struct xbd_book_receive *then);
@@ -89,6 +98,8 @@ int target_restore(struct target *t, const struct xbd_uuid *older,
 
 /* Changes nothing. An error names the cause and the remedy. */
 int admit_stream(struct target *t, const struct xbd_stream_header *h);
+/* For layers that replace the content. is_original: they were made of this volume. */
+int admit_replacement(struct target *t, const struct layers *l, bool is_original);
 
 /* compare.c: whether the volume of a receive is what the stream builds on. */
 

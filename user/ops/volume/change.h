@@ -29,7 +29,6 @@ int volume_discard_lost(struct cluster *cl, const char *name);
 int volume_flatten(struct cluster *cl, const char *name, bool zeroes_lost, bool *needs_parent);
 /* The same for op->v, with OP_NODES and OP_KEEP_OWNER, and without locks. */
 int volume_flatten_op(struct op *op, bool zeroes_lost, bool *needs_parent);
-int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot, bool force);
 
 /* A field with all bits set stays unchanged. *limits gets the result. */
 int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *limits);

@@ -45,7 +45,7 @@ int volume_query_replicas(struct op *op, struct copies *c)
 }
 
 /* While an owner changes its epoch, it has promises but no lease. */
-bool volume_is_open(const struct copies *c)
+bool volume_seems_open(const struct copies *c)
 {
 	for (const struct copy *r = c->of[0]; r < c->of[0] + XBD_SLOTS; r++)
 		if (r->held && r->promised > 1 && !r->closed && !r->unheard &&
@@ -71,7 +71,7 @@ int volume_query_closed(struct op *op, struct copies *c)
 	int err = GUARD(NOT_EXPORTED_HERE, check_not_exported(op->cl, &op->v));
 
 	err = err ?: volume_query_replicas(op, c);
-	if (err || !GUARD(NOT_OPEN, volume_is_open(c)))
+	if (err || !GUARD(NOT_OPEN, volume_seems_open(c)))
 		return err;
 	return refuse_open(op, c);
 }
@@ -82,4 +82,21 @@ int volume_check_closed(struct op *op, struct copies *c)
 
 	err = err ?: owner_evict_unused(&op->owner, &op->v);
 	return err ?: volume_query_closed(op, c);
+}
+
+int volume_check_no_clients(struct op *op)
+{
+	struct daemon_status *s;
+	AUTO(copies) c = {0};
+	int err = owner_find(&op->owner, &op->v, &s);
+
+	if (!err && s && (s->clients || *s->program)) {
+		if (!op->owner.remote)
+			(void)refuse_served(op->cl, &op->v, s->json);
+		else if (!copies_ask(&c, op->cl, &op->nodes, &op->v))
+			(void)refuse_open(op, &c);
+		err = -EBUSY;
+	}
+	status_free(s);
+	return err;
 }

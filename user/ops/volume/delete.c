@@ -8,6 +8,7 @@
 #include "control/query/last_user.h"
 #include "control/query/look_up.h"
 #include "control/query/mirrors.h"
+#include "engine/health/backups.h"
 #include "ops/next_step.h"
 #include "ops/volume/closed.h"
 #include "ops/volume/rename.h"
@@ -16,7 +17,8 @@
 static bool is_in_the_way(const struct xbd_book_snapshot *s, unsigned flags)
 {
 	return !(s->flags & XBD_SNAPSHOT_HIDDEN) &&
-	       !(flags & DELETE_ROUNDS && mirror_is_round(s) && !s->holds[0]);
+	       (s->holds[0] || !(backup_owns_snapshot(s->name) || undo_owns_snapshot(s->name) ||
+				 (flags & DELETE_ROUNDS && mirror_is_round(s))));
 }
 
 int delete_check_snapshots(struct op *op, unsigned flags)
@@ -186,7 +188,7 @@ static int judge_intent(struct op *op, const struct copies *c, const struct meta
 			enum deletion_step *step)
 {
 	struct deletion_found f = {.epoch = copies_epoch(c, 0),
-				   .is_open = volume_is_open(c),
+				   .is_open = volume_seems_open(c),
 				   .lacks_shard = copies_lack_any_shard(c),
 				   .is_destroyed = copies_are_destroyed(c)};
 	int err = 0;

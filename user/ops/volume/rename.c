@@ -72,7 +72,7 @@ int rename_locked(struct op *op, const char *name, bool force)
 
 static bool has_user(struct op *op, const struct copies *c, bool force)
 {
-	if (volume_is_open(c) && !take_over_is_idle(op->cl, &op->nodes, &op->v, UINT32_MAX))
+	if (volume_seems_open(c) && !take_over_is_idle(op->cl, &op->nodes, &op->v, UINT32_MAX))
 		return true;
 	return !force && last_user_check(op->cl, &op->nodes, c, false) == -EHOSTDOWN;
 }
@@ -152,7 +152,7 @@ int rename_settle(struct op *op, const struct meta_intent *i)
 	while ((step = rename_next(&f)) == RENAME_QUERY_OWNER) {
 		if ((err = volume_query_replicas(op, &replicas)))
 			return err;
-		f.is_open = fact_of(volume_is_open(&replicas));
+		f.is_open = fact_of(volume_seems_open(&replicas));
 	}
 	if (step == RENAME_FORGET)
 		return intent_remove(op->cl, INTENT_RENAME, &i->uuid);

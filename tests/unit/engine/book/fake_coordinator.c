@@ -143,11 +143,16 @@ int co_set_base(struct co *co, uint64_t now_ns, const struct co_base *base)
 	return 0;
 }
 
-int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_SHARDS])
+bool co_bound_versions(const struct co *co, uint64_t upto[XBD_BOOK_SHARDS])
 {
-	co->holds_clients = true;
 	for (uint32_t i = 0; i < XBD_BOOK_SHARDS; i++)
 		upto[i] = i < FAKE_SHARDS ? co->last_cut + 50 : 0;
+	return true;
+}
+
+int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_SHARDS])
+{
+	co->holds_clients = co_bound_versions(co, upto);
 	return 0;
 }
 

@@ -349,7 +349,8 @@ sub volume_snapshot ($class, $scfg, $storeid, $volname, $snap, @) {
 sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snap, @) {
     check_writable($class, $volname);
     Xbd::Activation::close_disk(Xbd::Names::volume($storeid, $scfg, $volname));
-    xbd_unused('snapshot', 'rollback', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap));
+    # Proxmox VE has asked for a confirmation, and would neither show nor delete a further snapshot.
+    xbd_unused('snapshot', 'rollback', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap), '--no-undo');
     return undef;
 }
 

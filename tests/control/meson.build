@@ -72,7 +72,7 @@ foreach name : ['classes', 'clones', 'create', 'damage', 'delete', 'leftovers', 
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
         'mirror_roles', 'mirror_requests',
         'owners', 'pins', 'rename', 'repeats', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness',
-        'backups', 'backups_replace', 'backups_restore', 'backups_space',
+        'backups', 'backups_all', 'backups_replace', 'backups_restore', 'backups_space',
         'machines', 'moves_meet', 'power_cut', 'replicas', 'schedules', 'snapshot_commands', 'verify',
         'volume_checks', 'volume_options',
         'clients', 'closing', 'service', 'service_names', 'service_remote', 'service_writers', 'tcp_writers']

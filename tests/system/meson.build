@@ -48,6 +48,7 @@ system_tests = [
     ['full', 1600, ['packages', 'server'], 'a_service_follows_its_volume_6.12', 'a_service_follows_its_volume', ['6.12']],
     ['full', 1600, ['packages'], 'backups_restore_a_lost_cluster'],
     ['full', 1300, ['packages'], 'a_managed_cluster_guards_backups_and_keys'],
+    ['full', 1300, ['packages'], 'a_database_is_put_back'],
     ['full', 1600, ['packages'], 'backups_outlive_a_hung_nfs_server', 'backups_outlive_a_hung_nfs_server', ['6.12']],
     ['full', 700, [], 'images_and_devices_are_imported', 'disks_are_imported', ['image', 'device']],
     ['full', 700, ['optional'], 'rbd_images_are_imported', 'disks_are_imported', ['rbd_image']],

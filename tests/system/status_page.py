@@ -53,6 +53,12 @@ def shows_backups():
     look("backups")
 
 
+def shows_late_backup():
+    page.wait_for("#volumes .backup", lambda cells: cells[2].startswith("overdue"))
+    page.wait_for("#problems", "BACKUP_OVERDUE")
+    look("late-backup")
+
+
 def node_is_down():
     page.wait_for("#problems li:has(.remedy)", "node3")
     page.wait_for(".server li", "node3no answer")

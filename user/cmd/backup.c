@@ -12,6 +12,7 @@
 #include "ops/unit.h"
 
 #define EVERY_MIN_S 60u /* the period of the timer */
+#define ALL_VOLUMES "each volume without a schedule of its own"
 
 static int read_time_of_day(struct cli *c, uint32_t *seconds)
 {
@@ -59,31 +60,46 @@ static void warn_if_on_root(const char *directory)
 			 directory);
 }
 
+static void print_schedule(struct cli *c, const struct meta_backup *b)
+{
+	cli_print(c, ": host %s writes a backup to %s every %s, and keeps %u chain%s of %u",
+		  b->host, b->n ? b->folder : BACKUP_DIRECTORY(b), SCHEDULE_TEXT(b->every_s),
+		  b->retain, PLURAL(b->retain), b->full_every);
+	if (b->retain_s)
+		cli_print(c, ", to cover %s", SCHEDULE_TEXT(b->retain_s));
+	cli_print(c, "\n");
+}
+
+/* volumes: NULL = all. */
 static int add_schedule(struct cli *c, const struct group_names *volumes,
 			const struct backup_request *r, json_t *list)
 {
 	struct meta_backup b;
-	int res = backup_add(&c->cluster, volumes, r, &b);
+	int res = volumes ? backup_add(&c->cluster, volumes, r, &b)
+			  : backup_add_all(&c->cluster, r, &b);
 
 	if (res < 0)
 		return res == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, res);
 	c->cluster.has_changed |= res;
-	cli_print(c, "volume %s", volumes->at[0]);
+	cli_print(c, "%s%s", volumes ? "volume " : ALL_VOLUMES, volumes ? volumes->at[0] : "");
 	if (b.n > 1)
 		cli_print(c, ", in a group of %u", b.n);
-	cli_print(c, ": host %s writes a backup to %s every %s, and keeps %u chain%s of %u", b.host,
-		  b.folder, SCHEDULE_TEXT(b.every_s), b.retain, PLURAL(b.retain), b.full_every);
-	if (b.retain_s)
-		cli_print(c, ", to cover %s", SCHEDULE_TEXT(b.retain_s));
-	cli_print(c, "\n");
-	PACK_ITEM(list, "{s:s, s:s, s:s}", "volume", volumes->at[0], "folder", b.folder, "host",
-		  b.host);
+	print_schedule(c, &b);
+	PACK_ITEM(list, "{s:s?, s:s, s:s}", "volume", volumes ? volumes->at[0] : NULL, "folder",
+		  volumes ? b.folder : BACKUP_DIRECTORY(&b), "host", b.host);
 	return 0;
+}
+
+static int check_selection(struct cli *c)
+{
+	if (!cmd_opt(&c->line, "all") == !c->line.nargs)
+		return cli_usage(c, "name volumes or give --all, but not both");
+	return check_volume_names(c);
 }
 
 static int add_each(struct cli *c, const struct backup_request *r, json_t *list)
 {
-	int err = check_volume_names(c);
+	int err = 0;
 
 	for (unsigned i = 0; !err && i < c->line.nargs; i++) {
 		struct group_names one = {.n = 1};
@@ -107,7 +123,7 @@ int cmd_backup_add(struct cli *c)
 	struct group_names volumes;
 	int err;
 
-	if (cli_read_interval(c, &r.every_s) || read_time_of_day(c, &at_s) ||
+	if (check_selection(c) || cli_read_interval(c, &r.every_s) || read_time_of_day(c, &at_s) ||
 	    cli_read_retention(c, BACKUP_CHAINS_MAX, &r.retain, &r.retain_s))
 		return CMD_USAGE;
 	if (r.every_s && r.every_s < EVERY_MIN_S)
@@ -115,7 +131,9 @@ int cmd_backup_add(struct cli *c)
 	if (limit && (limit < RATE_BANDWIDTH_MIN || limit > RATE_BANDWIDTH_MAX))
 		return cli_usage(c,
 				 "--limit: must be 128K to 1T bytes per second, or 0 for no limit");
-	if (cmd_opt(&c->line, "each"))
+	if (cmd_opt(&c->line, "all"))
+		err = add_schedule(c, NULL, &r, list);
+	else if (cmd_opt(&c->line, "each"))
 		err = add_each(c, &r, list);
 	else if (c->line.nargs > XBD_GROUP_MAX)
 		return cli_usage(c, "a group can have at most %u volumes: add --each",
@@ -129,26 +147,52 @@ int cmd_backup_add(struct cli *c)
 	return err ?: cli_pack(c, "{s:O}", "schedules", list);
 }
 
+static int remove_schedule(struct cli *c, const char *volume, json_t *removed)
+{
+	const int res = backup_remove(&c->cluster, volume);
+
+	if (res < 0)
+		return res;
+	c->cluster.has_changed |= res;
+	cli_print(c, "volume %s: %s\n", volume,
+		  res ? "no more backups are written; the files stay" : "no backup schedule");
+	if (res)
+		json_array_append_new(removed, json_string(volume));
+	return 0;
+}
+
+/* The pattern goes last, so that an interrupted command can be repeated. */
+static int remove_all(struct cli *c, json_t *removed)
+{
+	AUTO(meta_backups) schedules = {0};
+	AUTO(meta_volumes) all = {0};
+	int res = backups_load(&c->cluster, &schedules) ?: cluster_list_volumes(&c->cluster, &all);
+
+	FOR_EACH (v, all) {
+		const struct meta_backup *b = meta_backups_find(&schedules, &v->uuid);
+
+		if (!res && b && b->is_for_all && !meta_is_hidden(v))
+			res = remove_schedule(c, v->name, removed);
+	}
+	res = res ?: backup_remove_pattern(&c->cluster);
+	if (res < 0)
+		return res;
+	c->cluster.has_changed |= res;
+	cli_print(c, "new volumes get no backup schedule\n");
+	return 0;
+}
+
 int cmd_backup_remove(struct cli *c)
 {
 	json_auto_t *removed = json_array();
+	int err;
 
-	if (check_volume_names(c))
+	if (check_selection(c))
 		return CMD_USAGE;
-	for (unsigned i = 0; i < c->line.nargs; i++) {
-		const char *volume = c->line.arg[i];
-		int res = backup_remove(&c->cluster, volume);
-
-		if (res < 0)
-			return cli_result(c, res);
-		c->cluster.has_changed |= res;
-		cli_print(c, "volume %s: %s\n", volume,
-			  res ? "no more backups are written; the files stay"
-			      : "no backup schedule");
-		if (res)
-			json_array_append_new(removed, json_string(volume));
-	}
-	return cli_pack(c, "{s:O}", "removed", removed);
+	err = c->line.nargs ? 0 : remove_all(c, removed);
+	for (unsigned i = 0; !err && i < c->line.nargs; i++)
+		err = remove_schedule(c, c->line.arg[i], removed);
+	return cli_result(c, err) ?: cli_pack(c, "{s:O}", "removed", removed);
 }
 
 static int list_named(struct cli *c, struct meta_backups *out)
@@ -259,6 +303,7 @@ int cmd_backup_list(struct cli *c)
 	AUTO(meta_backups) schedules = {0};
 	AUTO(meta_intents) intents = {0};
 	AUTO(meta_volumes) all = {0};
+	const struct meta_backup *pattern = &schedules.for_all;
 	json_auto_t *claims = NULL;
 	struct out *table;
 	json_t *list;
@@ -284,7 +329,15 @@ int cmd_backup_list(struct cli *c)
 		print_remark(c, o, "error");
 		print_remark(c, o, "progress");
 	}
-	if (!json_array_size(list))
+	if (*pattern->folder) {
+		cli_print(c, ALL_VOLUMES);
+		print_schedule(c, pattern);
+	} else if (!json_array_size(list)) {
 		cli_print(c, "no schedules; add one with \"xbd backup add\"\n");
-	return cli_pack(c, "{s:o}", "schedules", list);
+	}
+	return cli_pack(c, "{s:o, s:o*}", "schedules", list, "for_all",
+			*pattern->folder
+				? json_pack("{s:s, s:s}", "directory", BACKUP_DIRECTORY(pattern),
+					    "host", pattern->host)
+				: NULL);
 }

@@ -22,5 +22,7 @@ json_t *backup_json(const struct backup *b);
 #define NAMES_TEXT(names) names_format(names, (char[FORMAT_MAX]){0})
 /* A JSON array of names, as "a,b". */
 const char *names_format(const json_t *names, char text[FORMAT_MAX]);
+/* A single argument that is a directory of folders becomes those. The result keeps their paths. */
+json_t *backup_expand_directory(struct cli *c);
 
 #endif

@@ -23,6 +23,21 @@ json_t *backup_json(const struct backup *b)
 			 "full", b->n && !*b->base, "bytes", (json_int_t)bytes, "volumes", volumes);
 }
 
+json_t *backup_expand_directory(struct cli *c)
+{
+	const char *word = c->line.arg[0];
+	json_t *paths = c->line.nargs == 1 && strchr(word, '/')
+				? folder_list_below(&c->cluster, word)
+				: NULL;
+
+	if (json_array_size(paths) && json_array_size(paths) <= CMD_WORDS_MAX) {
+		c->line.nargs = 0;
+		FOR_ITEMS (path, paths)
+			c->line.arg[c->line.nargs++] = json_string_value(path);
+	}
+	return paths;
+}
+
 /* A shell pattern over the root of a file system matches much else. */
 int backup_find_argument(struct cli *c, unsigned arg, struct folder *f)
 {
@@ -125,6 +140,7 @@ static int show_folders(struct cli *c, bool verifies)
 	struct listing l = {c, verifies,
 			    OUT_NEW("BACKUP", "TIME", "KIND", ">SIZE", "VOLUMES", "STATE"),
 			    json_array()};
+	json_auto_t *paths = backup_expand_directory(c);
 	int status = CMD_OK;
 
 	for (unsigned i = 0; i < c->line.nargs; i++)

@@ -24,6 +24,7 @@ struct plan {
 	struct picks picks;
 	struct target *targets; /* by pick */
 	struct restores restores;
+	bool skips_present; /* a whole directory was named, so only missing volumes are meant */
 	int status;
 };
 
@@ -176,12 +177,19 @@ static int plan_target(struct plan *p, const struct pick *pick, struct target *t
 
 static int plan_targets(struct plan *p)
 {
+	AUTO(meta_volumes) present = {0};
 	struct cli *c = p->c;
 	bool has_any = false;
 
+	if (p->skips_present &&
+	    cli_result(c, cluster_open(&c->cluster, false)
+				  ?: cluster_list_volumes(&c->cluster, &present)))
+		return CMD_FAILED;
 	picks_decide(&p->picks, p->only);
 	for (size_t i = 0; i < p->picks.n; i++) {
 		const struct pick *pick = &p->picks.at[i];
+		const struct meta_volume *original =
+			ancestry_find(present.at, present.n, &pick->uuid);
 		struct target *t = &p->targets[i];
 
 		if (!is_wanted(p, pick))
@@ -192,6 +200,11 @@ static int plan_targets(struct plan *p)
 		t->restore.request.name = t->name;
 		if (!p->image && create_read_request(c, t->name, &t->restore.request))
 			return CMD_USAGE;
+		if (original && !meta_is_hidden(original)) {
+			cli_print(c, "volume %s still exists\n", original->name);
+			t->state = -XBD_EEXISTS;
+			continue;
+		}
 		t->state = plan_target(p, pick, t);
 		if (t->state < 0 || t->state == TARGET_WAS_WRITTEN)
 			p->status = cli_result(c, t->state < 0 ? t->state : -XBD_EEXISTS);
@@ -375,8 +388,12 @@ static int check_options(struct cli *c, bool is_image)
 int cmd_backup_restore(struct cli *c)
 {
 	struct plan p = {c, cmd_opt(&c->line, "only"), cmd_opt(&c->line, "to-file")};
-	int status = check_options(c, p.image) ?: read_folders(&p) ?: plan_targets(&p);
+	json_auto_t *paths = backup_expand_directory(c);
+	int status;
 
+	p.skips_present = json_array_size(paths) && !p.image && !cmd_opt(&c->line, "replace") &&
+			  !cmd_opt(&c->line, "prefix");
+	status = check_options(c, p.image) ?: read_folders(&p) ?: plan_targets(&p);
 	status = status ?: p.image ? restore_image(&p) : restore_all(&p);
 	plan_free(&p);
 	return status;

@@ -8,6 +8,7 @@
 static const struct cmd_opt opts_backup_add[] = {
 	OPTION("to", "DIRECTORY", OPT_PATH,
 	       "where the backups go, such as the mount point of a NAS"),
+	FLAG("all", "each volume without a schedule of its own, also future ones"),
 	FLAG("each", "form no group: a volume without a schedule gets its own"),
 	OPTION("every", "INTERVAL", OPT_TEXT,
 	       "time between backups, such as 1h or 1d; default: 1d"),
@@ -19,6 +20,11 @@ static const struct cmd_opt opts_backup_add[] = {
 	       "number of chains to keep, or the time that they cover, such as 30d; default: 2"),
 	OPTION("limit", "SIZE", OPT_SIZE,
 	       "bytes per second to write at most; default: 0, no limit"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_backup_remove[] = {
+	FLAG("all", "undo \"xbd backup add --all\", with the schedules that it has made"),
 	{NULL},
 };
 

@@ -204,7 +204,7 @@ struct cmd_arg {
 	X(stream_verify, "stream verify", JSON, NULL, "check stream files, without a cluster",     \
 	  OPTIONAL("FILE...", FILE))                                                               \
 	X(backup_add, "backup add", JSON, opts_backup_add,                                         \
-	  "back up volumes to a directory periodically", ARG("VOLUME...", VOLUME))                 \
+	  "back up volumes to a directory periodically", OPTIONAL("VOLUME...", VOLUME))            \
 	X(backup_run, "backup run", JSON, opts_backup_run, "write a backup now",                   \
 	  OPTIONAL("VOLUME...", VOLUME))                                                           \
 	X(backup_list, "backup list", JSON, NULL, "list the schedules, or the backups in folders", \
@@ -212,9 +212,9 @@ struct cmd_arg {
 	X(backup_verify, "backup verify", JSON, NULL,                                              \
 	  "check every byte of backups, without a cluster", ARG("FOLDER...", FILE))                \
 	X(backup_restore, "backup restore", JSON, opts_backup_restore,                             \
-	  "create volumes from backups, in any cluster", ARG("FOLDER...", FILE))                   \
-	X(backup_remove, "backup remove", JSON, NULL,                                              \
-	  "end the backups of volumes, and keep the files", ARG("VOLUME...", VOLUME))              \
+	  "restore volumes from backups, in any cluster", ARG("FOLDER...", FILE))                  \
+	X(backup_remove, "backup remove", JSON, opts_backup_remove,                                \
+	  "end the backups of volumes, and keep the files", OPTIONAL("VOLUME...", VOLUME))         \
 	X(mirror_add, "mirror add", JSON, opts_mirror_add,                                         \
 	  "copy volumes to a second cluster periodically", OPTIONAL("VOLUME...", VOLUME))          \
 	X(mirror_list, "mirror list", JSON, NULL,                                                  \

@@ -18,12 +18,14 @@ static const struct meta_field schedule_fields[] = {
 	{"retain_s", META_AT(meta_backup, retain_s), META_OPTIONAL},
 	{"limit", META_AT(meta_backup, limit)},
 	{"since", META_AT(meta_backup, since)},
-	{"volumes", META_LIST(meta_backup, at, n), .min = 1},
+	{"for_all", META_AT(meta_backup, is_for_all), META_OPTIONAL},
+	{"volumes", META_LIST(meta_backup, at, n)},
 	{},
 };
 static const struct meta_schema schedule_schema = {schedule_fields, .identity = "id"};
 static const struct meta_schema schema = {
-	META_FIELDS({"schedules", .nested = &schedule_schema}, {"names"})};
+	META_FIELDS({"schedules", .nested = &schedule_schema}, {"names"},
+		    {"for_all", .nested = &schedule_schema}, {"excepted"})};
 
 static bool decode_schedule(json_t *o, struct meta_backup *b)
 {
@@ -41,11 +43,14 @@ static int decode_schedules(struct meta *m, const char *text, struct meta_backup
 	if (is_valid && !(out->at = calloc(json_array_size(list) + 1, sizeof(*out->at))))
 		return meta_fail(m, -ENOMEM, "out of memory");
 	for (size_t i = 0; is_valid && i < json_array_size(list); i++)
-		is_valid = decode_schedule(json_array_get(list, i), &out->at[i]);
+		is_valid = decode_schedule(json_array_get(list, i), &out->at[i]) && out->at[i].n;
+	if (is_valid && json_object_get(o, "for_all"))
+		is_valid = decode_schedule(json_object_get(o, "for_all"), &out->for_all);
 	if (!is_valid)
 		return meta_fail(m, -XBD_ECORRUPT, "not a valid list of backup schedules");
 	out->n = json_array_size(list);
 	(void)json_object_update(out->names, json_object_get(o, "names")); /* it is optional */
+	(void)json_object_update(out->excepted, json_object_get(o, "excepted"));
 	return 0;
 }
 
@@ -55,6 +60,7 @@ int meta_backups_get(struct meta *m, struct meta_backups *out)
 	int err = meta_get_optional(m, META_KEY_BACKUPS, &text, &out->version);
 
 	out->names = json_object();
+	out->excepted = json_object();
 	if (!text)
 		return err;
 	err = decode_schedules(m, text, out);
@@ -66,6 +72,7 @@ void meta_backups_free(struct meta_backups *all)
 {
 	free(all->at);
 	json_decref(all->names);
+	json_decref(all->excepted);
 	*all = (struct meta_backups){0};
 }
 
@@ -78,7 +85,10 @@ int meta_backups_encode(struct meta *m, const struct meta_backups *all, char **t
 		if (all->at[i].n)
 			err |= json_array_append_new(list,
 						     meta_write(&schedule_schema, &all->at[i]));
-	*text = meta_dump(json_pack("{s:o, s:O*}", "schedules", list, "names", all->names));
+	*text = meta_dump(json_pack(
+		"{s:o, s:O*, s:o*, s:O*}", "schedules", list, "names", all->names, "for_all",
+		*all->for_all.folder ? meta_write(&schedule_schema, &all->for_all) : NULL,
+		"excepted", json_object_size(all->excepted) ? all->excepted : NULL));
 	if (err || !*text)
 		return meta_fail(m, -ENOMEM, "out of memory");
 	return meta_keep_stored_fields(m, META_KEY_BACKUPS, &schema, text);

@@ -20,6 +20,7 @@ struct meta_backup {
 	uint32_t retain_s;	      /* the time from which `retain` follows; 0 = none */
 	uint64_t limit;		      /* bytes per second; 0 = none */
 	uint64_t since;		      /* seconds since 1970 */
+	bool is_for_all;	      /* it was made from meta_backups.for_all, and follows that */
 	unsigned n;
 	struct xbd_uuid at[XBD_GROUP_MAX]; /* its volumes */
 };
@@ -29,6 +30,9 @@ struct meta_backups {
 	struct meta_backup *at;
 	size_t n;
 	struct json_t *names; /* {NAME: UUID}: the last volume with a schedule that had each name */
+	/* The pattern for volumes without a schedule, if it has a folder. That is only a mark. */
+	struct meta_backup for_all;
+	struct json_t *excepted; /* {UUID: true}: the volumes that get none from it */
 };
 
 /* Fills a zeroed list. meta_backups_free follows, also after an error. */

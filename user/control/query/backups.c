@@ -2,6 +2,7 @@
 #include "control/query/backups.h"
 
 #include "base/crc32c.h"
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "control/query/ancestry.h"
 #include "control/query/book.h"
@@ -131,7 +132,25 @@ bool backups_run_on(const struct meta_backups *all, const char *host)
 	FOR_EACH (b, *all)
 		if (!strcmp(b->host, host))
 			return true;
-	return false;
+	return !strcmp(all->for_all.host, host);
+}
+
+bool backup_awaits_schedule(const struct meta_backups *all, const struct meta_intents *intents,
+			    const struct meta_volume *v)
+{
+	return *all->for_all.folder && !meta_is_hidden(v) && !meta_backups_find(all, &v->uuid) &&
+	       !GUARD(REMOVED_SCHEDULE_STAYS_AWAY,
+		      json_object_get(all->excepted, UUID_TEXT(&v->uuid)) != NULL) &&
+	       strncmp(v->name, RESTORING_PREFIX, strlen(RESTORING_PREFIX)) &&
+	       !meta_intents_find(intents, INTENT_SCRATCH, &v->uuid) &&
+	       !meta_intents_find(intents, INTENT_DELETE, &v->uuid);
+}
+
+const char *backup_name_directory(const struct meta_backup *b, char directory[META_FOLDER_MAX])
+{
+	snprintf(directory, META_FOLDER_MAX, "%.*s", (int)(strrchr(b->folder, '/') - b->folder),
+		 b->folder);
+	return directory;
 }
 
 bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_volume *v)

@@ -33,6 +33,12 @@ const char *backup_find_runner(const struct meta_backup *b, const json_t *claims
 			       const char *except);
 /* Does this host run one of the schedules? */
 bool backups_run_on(const struct meta_backups *all, const char *host);
+/* Should it get a schedule from all->for_all? A mirror's copy gets none until its promotion. */
+bool backup_awaits_schedule(const struct meta_backups *all, const struct meta_intents *intents,
+			    const struct meta_volume *v);
+/* The one that has its folder. */
+#define BACKUP_DIRECTORY(b) backup_name_directory(b, (char[META_FOLDER_MAX]){0})
+const char *backup_name_directory(const struct meta_backup *b, char directory[META_FOLDER_MAX]);
 /* It has no schedule, but the name of a volume that had one. */
 bool backup_has_lost_schedule(const struct meta_backups *all, const struct meta_volume *v);
 /* Shows a run as in progress, until lock_holder_free. That follows in any case. */

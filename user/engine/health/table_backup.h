@@ -21,7 +21,11 @@
 	  "run \"xbd backup add {other} --to DIRECTORY\", or if it needs none, \"xbd backup "      \
 	  "remove {other}\"")                                                                      \
 	X(NO_BACKUP_SCHEDULE, NOTE, "volume", "it is not backed up, unlike other volumes",         \
-	  "if it should be, see \"xbd backup add\"")                                               \
+	  "\"xbd backup add\" schedules one volume, or with --all also future ones")               \
+	X(BACKUP_NOT_SCHEDULED, DEGRADED, "volume",                                                \
+	  "it should be backed up to {path}, but host {address} has given it no schedule",         \
+	  "\"xbd backup add --all\" on a host with that directory does so, or shows why not; "     \
+	  "if it needs none, run \"xbd backup remove {other}\"")                                   \
 	X(BACKUP_HOST_UNKNOWN, DEGRADED, "volume",                                                 \
 	  "it gets no backups, because {address}, which wrote them, is no host of the cluster",    \
 	  "run \"xbd backup add {other}\" on a host that has {path}")                              \

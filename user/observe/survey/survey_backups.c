@@ -3,10 +3,13 @@
 #include <time.h>
 
 #include "base/json_text.h"
+#include "base/minmax.h"
 #include "control/commit/events.h"
 #include "control/query/backups.h"
 #include "observe/survey/survey.h"
 #include "ops/unit.h"
+
+#define SCHEDULING_S 300u /* the timer, and the clocks of other hosts */
 
 /* The agents report it for other hosts. The timer serves only the default configuration. */
 static void check_timer(struct survey *s, const struct meta_backups *schedules)
@@ -63,7 +66,14 @@ static bool is_mirror_copy(const struct survey *s, const struct meta_volume *v)
 static void check_unscheduled(struct survey *s, const struct cluster_view *w,
 			      const struct meta_backups *schedules, const struct meta_volume *v)
 {
-	if (backup_has_lost_schedule(schedules, v)) {
+	const struct meta_backup *pattern = &schedules->for_all;
+
+	if (backup_awaits_schedule(schedules, &w->intents, v) && !is_mirror_copy(s, v)) {
+		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+		if ((uint64_t)time(NULL) > max_u64(v->created, pattern->since) + SCHEDULING_S)
+			FINDINGS_ADD(&s->findings, BACKUP_NOT_SCHEDULED, .address = pattern->host,
+				     .path = BACKUP_DIRECTORY(pattern), .other = v->name);
+	} else if (backup_has_lost_schedule(schedules, v)) {
 		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
 		FINDINGS_ADD(&s->findings, BACKUP_SCHEDULE_LOST, .other = v->name);
 	} else if (json_array_size(s->backups) && !meta_is_hidden(v) && !is_mirror_copy(s, v) &&

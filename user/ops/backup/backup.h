@@ -2,7 +2,7 @@
 /*
  * Scheduled backups to a directory (proto/backup.md). The calls block, and fail with cl->why.
  *
- *	schedule.c   adds and removes schedules
+ *	schedule.c   adds and removes schedules; schedule_*.c: its parts
  *	timer.c      runs those that are due, in a process for each file system
  *	run.c        writes one backup; snapshots.c: the snapshots on which the next one builds
  *	stock.c      tells the status what a folder has
@@ -36,6 +36,12 @@ struct backup_request {
  */
 int backup_add(struct cluster *cl, const struct group_names *volumes,
 	       const struct backup_request *r, struct meta_backup *out);
+/* The same for each volume without a schedule of its own, also later ones. *out: their pattern. */
+int backup_add_all(struct cluster *cl, const struct backup_request *r, struct meta_backup *out);
+/* For the timer of the pattern's host. 1 = a volume has got a schedule. */
+int backup_add_missing(struct cluster *cl, struct meta_backup pattern);
+/* The schedules that were made from it stay. 1 = there was one. */
+int backup_remove_pattern(struct cluster *cl);
 /* The files stay. 1 = the volume had a schedule, or had lost one. */
 int backup_remove(struct cluster *cl, const char *volume);
 /* Removes the schedules whose volumes were all deleted, and records the names of the others. */

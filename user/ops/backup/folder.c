@@ -67,7 +67,7 @@ static void note_damage(struct backup *b, const char *text)
 	snprintf(b->damage, sizeof(b->damage), "%.*s", (int)sizeof(b->damage) - 1, text);
 }
 
-static int load_json(const struct folder *f, const char *path, json_t **out)
+int folder_load_json(const struct folder *f, const char *path, json_t **out)
 {
 	char *text = foreign_read(path, JSON_BYTES_MAX);
 
@@ -103,20 +103,24 @@ static int check_size(const struct folder *f, const char *path, uint64_t bytes)
 			    (long long)st.st_size, bytes);
 }
 
-static void read_backup(const struct folder *f, struct backup *b)
+static void read_backup(const struct folder *f, const json_t *heirs, struct backup *b)
 {
 	json_auto_t *manifest = NULL, *mark = NULL;
-	int err = load_json(f, PATH(f, "%s/" MANIFEST_FILE, b->name), &manifest);
+	int err = folder_load_json(f, PATH(f, "%s/" MANIFEST_FILE, b->name), &manifest);
 
 	if (!err)
 		manifest_decode(manifest, b);
+	FOR_EACH (file, *b)
+		file->is_inherited = GUARD(
+			HEIR_HAS_BACKUPS,
+			!xbd_uuid_parse(get_text(heirs, UUID_TEXT(&file->uuid)), &file->uuid));
 	FOR_EACH (file, *b)
 		if (!f->only || !strcmp(f->only, file->volume))
 			err = err ?: check_size(f, STREAM_PATH(f, b, "", file), file->bytes);
 	if (err)
 		note_damage(b, f->cl->why);
 	if (*b->damage || (f->only && b->n > 1) ||
-	    load_json(f, PATH(f, "%s/" DAMAGE_FILE, b->name), &mark))
+	    folder_load_json(f, PATH(f, "%s/" DAMAGE_FILE, b->name), &mark))
 		return;
 	b->is_marked = true;
 	note_damage(b, json_string_value(json_object_get(mark, "cause")) ?: "it is damaged");
@@ -132,11 +136,13 @@ void folder_free(struct folder *f)
 int folder_read(struct folder *f)
 {
 	AUTO(entries) list = {0};
+	json_auto_t *owner = NULL;
 	int err = folder_list(f, f->path, &list);
 
 	folder_free(f);
 	if (err)
 		return err;
+	(void)folder_load_json(f, PATH(f, OWNER_FILE), &owner); /* a restore can do without it */
 	f->series.at = calloc(list.n + 1, sizeof(*f->series.at));
 	if (!f->series.at)
 		return cluster_fail_memory(f->cl);
@@ -147,7 +153,7 @@ int folder_read(struct folder *f)
 			continue;
 		memcpy(b->name, (*e)->d_name, sizeof(b->name));
 		(void)folder_parse_name(b->name, &b->time); /* unless its manifest can be read */
-		read_backup(f, b);
+		read_backup(f, json_object_get(owner, "heirs"), b);
 		f->series.n++;
 	}
 	return 0;
@@ -189,6 +195,34 @@ int folder_find(struct folder *f, const char *path)
 			    "%s has no backups: name the folder of a volume, such as DIR/vol0, or "
 			    "one backup in it, which must keep its name",
 			    path);
+}
+
+static bool has_backups(const struct folder *f, const char *name)
+{
+	AUTO(entries) list = {0};
+
+	/* One that cannot be read is reported by its reader. */
+	if (folder_list(f, PATH(f, "%s", name), &list))
+		return !access(PATH(f, "%s/", name), F_OK);
+	FOR_EACH (e, list)
+		if (folder_has_suffix((*e)->d_name, ""))
+			return true;
+	return false;
+}
+
+json_t *folder_list_below(struct cluster *cl, const char *directory)
+{
+	AUTO(folder) f = {.cl = cl};
+	AUTO(entries) list = {0};
+	json_t *paths = json_array();
+
+	if (folder_find(&f, directory) && f.is_foreign)
+		(void)folder_list(&f, f.path, &list);
+	FOR_EACH (e, list)
+		if (!is_system_folder((*e)->d_name) && has_backups(&f, (*e)->d_name))
+			json_array_append_new(paths,
+					      json_string_nocheck(PATH(&f, "%s", (*e)->d_name)));
+	return paths;
 }
 
 int folder_check_chain(const struct folder *f, const struct backup *b)
@@ -310,7 +344,7 @@ bool folder_is_held(const struct folder *f, const char *directory)
 int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner)
 {
 	json_auto_t *o = NULL;
-	int err = load_json(f, PATH(f, OWNER_FILE), &o);
+	int err = folder_load_json(f, PATH(f, OWNER_FILE), &o);
 
 	if (err == -ENOENT)
 		return cluster_fail(

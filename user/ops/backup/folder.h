@@ -23,6 +23,8 @@ void folder_free(struct folder *f);
 int folder_read(struct folder *f);
 /* The same for the path of a folder or of one of its backups. -ENOENT: it has none. */
 int folder_find(struct folder *f, const char *path);
+/* A new array: the folders with backups in a directory that is none itself. */
+json_t *folder_list_below(struct cluster *cl, const char *directory);
 /* -XBD_ECORRUPT, unless b can be restored. */
 int folder_check_chain(const struct folder *f, const struct backup *b);
 /* Reads all streams of b from the disk. Damage is no error: it is noted in b and in its directory.
@@ -41,6 +43,10 @@ int folder_open_stream(const struct folder *f, const struct backup *b,
 
 /* Creates the folder for this volume, unless it exists. -XBD_EEXISTS: it is another volume's. */
 int folder_create(const struct folder *f, const struct xbd_uuid *owner);
+/* Changes the owner. The backups of each volume in `former` count as those of its heir. */
+[[nodiscard]] int folder_pass_on(const struct folder *f, const struct xbd_uuid *owner,
+				 const struct xbd_uuid *former, const struct xbd_uuid *heirs,
+				 unsigned n);
 /* Fails unless folder_create has made it, as on a mount point without its file system. */
 int folder_check_owner(const struct folder *f, const struct xbd_uuid *owner);
 

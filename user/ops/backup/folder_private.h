@@ -42,6 +42,8 @@ int folder_fail(const struct folder *f, const char *verb, const char *path);
 const char *folder_parse_name(const char *name, uint64_t *time);
 bool folder_has_suffix(const char *name, const char *suffix);
 int folder_list(const struct folder *f, const char *path, struct entries *out);
+/* *out is NULL if the file has no JSON. */
+int folder_load_json(const struct folder *f, const char *path, json_t **out);
 [[nodiscard]] int folder_save_json(const struct folder *f, const char *path, const json_t *o);
 [[nodiscard]] int folder_verify_stream(const struct folder *f, const char *path,
 				       const struct backup_file *file);

@@ -47,6 +47,27 @@ int folder_create(const struct folder *f, const struct xbd_uuid *owner)
 	return err ?: sync_directory(f, PATH(f, ".."));
 }
 
+int folder_pass_on(const struct folder *f, const struct xbd_uuid *owner,
+		   const struct xbd_uuid *former, const struct xbd_uuid *heirs, unsigned n)
+{
+	json_auto_t *old = NULL, *o = json_pack("{s:s, s:{}}", "volume", UUID_TEXT(owner), "heirs");
+	json_t *map = json_object_get(o, "heirs"), *heir;
+	int err = folder_load_json(f, PATH(f, OWNER_FILE), &old);
+	const char *key;
+
+	(void)json_object_update(map, json_object_get(old, "heirs"));
+	for (unsigned i = 0; i < n; i++) {
+		json_object_foreach(map, key, heir)
+		{
+			if (!strcmp(json_string_value(heir) ?: "", UUID_TEXT(&former[i])))
+				(void)json_string_set(heir, UUID_TEXT(&heirs[i]));
+		}
+		json_object_set_new(map, UUID_TEXT(&former[i]), json_string(UUID_TEXT(&heirs[i])));
+		(void)json_object_del(map, UUID_TEXT(&heirs[i]));
+	}
+	return err ?: folder_save_json(f, PATH(f, OWNER_FILE), o);
+}
+
 int folder_begin(const struct folder *f, struct backup *b, uint64_t now)
 {
 	uint64_t newest = 0;

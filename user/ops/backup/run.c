@@ -171,7 +171,10 @@ static int choose_base(struct run *r, const struct backup **out)
 		return 0;
 	FOR_EACH (v, r->volumes) {
 		const struct backup_file *file = base ? backup_find_file(base, &(*v)->uuid) : NULL;
-		int res = file ? backup_find_snapshot(r->cl, *v, &file->snapshot, NULL) : 0;
+		/* No chain depends on the record of heirs. */
+		int res = file && !file->is_inherited
+				  ? backup_find_snapshot(r->cl, *v, &file->snapshot, NULL)
+				  : 0;
 
 		if (res <= 0)
 			return res;

@@ -21,6 +21,7 @@ struct backup_file {
 	uint64_t bytes;
 	uint64_t shard_size;
 	bool is_thin, is_encrypted;
+	bool is_inherited; /* `uuid` is of the volume that was restored from it, and continues it */
 	/* Backups of version 0.1.5 lack these. */
 	uint32_t replicas;   /* 0 = not known */
 	uint32_t min_copies; /* not 0: in-sync mode was chosen */

@@ -24,6 +24,7 @@ struct job {
 	struct meta_backup schedule;
 	uint64_t newest;
 	bool is_due, may_run, is_running;
+	bool has_added;		  /* a job without volumes adds the schedules that are missing */
 	_Atomic int64_t check_ms; /* when it began to read the folder; 0 = it does not */
 	_Atomic bool has_ended;
 	bool is_reported;
@@ -49,6 +50,7 @@ struct timer {
 	struct backup_timer *user;
 	struct cluster *cl;
 	struct target *targets;
+	int64_t tick_ms;
 };
 
 static void run_job(struct cluster *cl, struct job *j, bool is_full)
@@ -78,12 +80,27 @@ static void check_folder(struct cluster *cl, struct job *j)
 	j->is_due |= stock.is_broken && j->may_run;
 }
 
+static void add_missing(struct cluster *cl, struct job *j)
+{
+	int res;
+
+	j->check_ms = clock_now_ms();
+	res = backup_add_missing(cl, j->schedule);
+	j->check_ms = 0;
+	j->has_added = res > 0;
+	if (res < 0)
+		cluster_note(cl, "new volumes get no backups: %s", cl->why);
+	j->has_ended = true;
+}
+
 static int run_jobs(struct cluster *cl, const void *arg)
 {
 	const struct jobs *all = arg;
 
 	FOR_EACH (j, *all)
-		if (GUARD(TIMER_CHECKS_FOLDER, true))
+		if (!j->schedule.n)
+			add_missing(cl, j);
+		else if (GUARD(TIMER_CHECKS_FOLDER, true))
 			check_folder(cl, j);
 	process_catch_stop();
 	FOR_EACH (j, *all) {
@@ -150,6 +167,7 @@ struct tick {
 	struct meta_intents intents;
 	struct nodes nodes;
 	json_t *claims;
+	bool lacks_schedule; /* a volume, and this host has the pattern */
 	char host[XBD_NAME_MAX + 1];
 };
 
@@ -162,23 +180,18 @@ static void tick_free(struct tick *k)
 	json_decref(k->claims);
 }
 
-/* Keeps only the schedules of this host. */
 static int load_tick(struct cluster *cl, struct tick *k)
 {
 	int err = backups_load(cl, &k->schedules);
-	size_t n = 0;
 
-	if (err || !k->schedules.n || (err = claims_load(cl, &k->claims)))
-		return err;
 	event_name_host(cl->conf, k->host);
-	FOR_EACH (b, k->schedules)
-		if (!strcmp(b->host, k->host))
-			k->schedules.at[n++] = *b;
-	k->schedules.n = n;
-	if (!n)
-		return 0;
+	if (err || !backups_run_on(&k->schedules, k->host) || (err = claims_load(cl, &k->claims)))
+		return err;
 	(void)backup_follow_volumes(cl); /* or at the next tick */
 	err = cluster_list_volumes(cl, &k->volumes) ?: cluster_list_intents(cl, &k->intents);
+	FOR_EACH (v, k->volumes)
+		k->lacks_schedule |= !strcmp(k->schedules.for_all.host, k->host) &&
+				     backup_awaits_schedule(&k->schedules, &k->intents, v);
 	return err ?: nodes_load(cl, &k->nodes);
 }
 
@@ -187,13 +200,13 @@ static int add_job(struct timer *t, const struct tick *k, const struct meta_back
 	const struct backup_volumes volumes = backup_find_volumes(b, &k->volumes);
 	struct backup_state state = backup_read_state(b, &k->intents, k->claims);
 	struct target *target =
-		find_target(t, b, !strcmp(state.runner ?: "", k->host), k->schedules.n);
+		find_target(t, b, !strcmp(state.runner ?: "", k->host), k->schedules.n + 1);
 	const uint64_t now = (uint64_t)time(NULL);
 	const struct backup_offsets offsets = {find_offset(state.newest), find_offset(now)};
 	struct job *j;
 
 	if (target && target->child.pid)
-		target = find_target(t, b, true, k->schedules.n);
+		target = find_target(t, b, true, k->schedules.n + 1);
 	if (!target)
 		return cluster_fail_memory(t->cl);
 	if (target->child.pid)
@@ -202,7 +215,7 @@ static int add_job(struct timer *t, const struct tick *k, const struct meta_back
 	j = &target->jobs.at[target->jobs.n++];
 	j->schedule = *b;
 	j->newest = state.newest;
-	j->may_run = !target->only_checks && !backup_backs_off(&state, now);
+	j->may_run = b->n && !target->only_checks && !backup_backs_off(&state, now);
 	j->is_due = j->may_run && backup_is_due(&state, now, offsets);
 	j->is_running = state.runner;
 	return 0;
@@ -229,7 +242,10 @@ static int start_targets(struct timer *t, bool is_full)
 	int err = load_tick(t->cl, &k);
 
 	FOR_EACH (b, k.schedules)
-		err = err ?: add_job(t, &k, b);
+		if (!err && !strcmp(b->host, k.host))
+			err = add_job(t, &k, b);
+	if (!err && k.lacks_schedule)
+		err = add_job(t, &k, &k.schedules.for_all);
 	for (struct target *target = t->targets; !err && target; target = target->next) {
 		if (target->child.pid)
 			continue;
@@ -264,7 +280,8 @@ static void end_hung_check(struct timer *t, struct target *target)
 		return;
 	process_signal(target->child.pid, SIGKILL);
 	FOR_EACH (j, target->jobs) {
-		record_stock(t->cl, j, (struct backup_stock){.access = FOLDER_HUNG});
+		if (j->schedule.n)
+			record_stock(t->cl, j, (struct backup_stock){.access = FOLDER_HUNG});
 		fail_job(j, -ETIMEDOUT, "its folder does not respond: check the file server");
 	}
 	cluster_close(t->cl);
@@ -282,6 +299,8 @@ static bool follow_target(struct timer *t, struct target *target)
 			j->is_reported = true;
 			t->user->report(t->user, &j->schedule, &j->result);
 		}
+		if (j->has_added && !target->child.pid)
+			t->tick_ms = 0;
 	}
 	return target->child.pid;
 }
@@ -312,21 +331,20 @@ static void stop_targets(struct timer *t)
 
 int backup_run_due(struct backup_timer *user)
 {
-	struct timer t = {user, user->cl};
-	int64_t tick_ms = clock_now_ms() + TICK_MS;
+	struct timer t = {user, user->cl, .tick_ms = clock_now_ms() + TICK_MS};
 	struct deadline d = {.timeout_ms = UINT_MAX};
 	int err = start_targets(&t, user->is_full);
 	const struct failure first = cluster_save_failure(t.cl, err);
 
-	for (follow_targets(&t); t.targets; follow_targets(&t)) {
+	for (follow_targets(&t); t.targets || !t.tick_ms; follow_targets(&t)) {
 		if (cluster_wait(t.cl, &d) == -EINTR) {
 			stop_targets(&t);
 			return cluster_fail(t.cl, -EINTR, "interrupted");
 		}
 		deadline_note_progress(&d);
-		if (clock_now_ms() < tick_ms)
+		if (clock_now_ms() < t.tick_ms)
 			continue;
-		tick_ms = clock_now_ms() + TICK_MS;
+		t.tick_ms = clock_now_ms() + TICK_MS;
 		if (start_targets(&t, false))
 			cluster_note(t.cl, "%s", t.cl->why);
 	}

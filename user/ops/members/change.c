@@ -192,7 +192,9 @@ static int check_quorum_without(struct site *s, const json_t *host)
 	FOR_HOSTS (h, s->roster)
 		able += h != host && get_flag(h, "can_vote") && !get_flag(h, "leaving");
 	if (!able)
-		return site_fail(s, -ERR_UNSAFE, "no other host can run etcd");
+		return site_fail(s, -ERR_UNSAFE,
+				 "no other host can run etcd; to end the cluster, see \"Starting "
+				 "over\" in xbd(7)");
 	if (own && down && 2 * healthy <= voters)
 		return site_fail(
 			s, -ERR_UNSAFE,
@@ -228,13 +230,12 @@ static int remove_nodes(struct site *s, const json_t *host, bool force)
 	return err;
 }
 
-static int check_not_owner(struct site *s, const json_t *host)
+static int check_not_owner(struct site *s, const json_t *host, const struct meta_volumes *all)
 {
-	AUTO(meta_volumes) all = {0};
 	AUTO(nodes) nodes = {0};
-	int err = nodes_query(&s->cl, &nodes) ?: cluster_list_volumes(&s->cl, &all);
+	int err = nodes_query(&s->cl, &nodes);
 
-	FOR_EACH (v, all) {
+	FOR_EACH (v, *all) {
 		AUTO(copies) c = {0};
 
 		err = err ?: copies_ask(&c, &s->cl, &nodes, v);
@@ -247,33 +248,41 @@ static int check_not_owner(struct site *s, const json_t *host)
 	return err;
 }
 
-static int check_no_backups(struct site *s, const char *host)
+/* volume: NULL = the pattern for all. */
+static int check_schedule(struct site *s, const struct meta_backup *b, const char *volume,
+			  const char *host)
+{
+	if (strcmp(b->host, host))
+		return 0;
+	return site_fail(s, -ERR_UNSAFE,
+			 "%s writes the backups of %s%s: run \"xbd backup add %s\" on another host "
+			 "that has %s, or add --force to end them",
+			 host, volume ? "volume " : "all volumes", volume ?: "", volume ?: "--all",
+			 BACKUP_DIRECTORY(b));
+}
+
+static int check_no_backups(struct site *s, const char *host, const struct meta_volumes *all)
 {
 	AUTO(meta_backups) schedules = {0};
-	AUTO(meta_volumes) all = {0};
-	int err = backups_load(&s->cl, &schedules) ?: cluster_list_volumes(&s->cl, &all);
+	int err = backups_load(&s->cl, &schedules)
+			  ?: check_schedule(s, &schedules.for_all, NULL, host);
 
 	FOR_EACH (b, schedules) {
-		const struct backup_volumes volumes = backup_find_volumes(b, &all);
+		const struct backup_volumes volumes = backup_find_volumes(b, all);
 
-		if (!err && volumes.n && !strcmp(b->host, host))
-			err = site_fail(
-				s, -ERR_UNSAFE,
-				"%s writes the backups of volume %s: run \"xbd backup add "
-				"%s\" on another host that has %s, or add --force to end them",
-				host, volumes.at[0]->name, volumes.at[0]->name, b->folder);
+		if (!err && volumes.n)
+			err = check_schedule(s, b, volumes.at[0]->name, host);
 	}
 	return err;
 }
 
-static int check_no_last_key(struct site *s, const char *host)
+static int check_no_last_key(struct site *s, const char *host, const struct meta_volumes *all)
 {
 	AUTO(cluster_hosts) roster = {0};
 	AUTO(host_views) hosts = {0};
-	AUTO(meta_volumes) all = {0};
-	int err = host_views_load(&s->cl, &roster, &hosts) ?: cluster_list_volumes(&s->cl, &all);
+	int err = host_views_load(&s->cl, &roster, &hosts);
 
-	FOR_EACH (v, all) {
+	FOR_EACH (v, *all) {
 		if (!err && v->encrypted && keys_depend_on(&hosts, v->name, host))
 			err = site_fail(
 				s, -ERR_UNSAFE,
@@ -286,10 +295,12 @@ static int check_no_last_key(struct site *s, const char *host)
 
 static int check_dispensable(struct site *s, const json_t *host)
 {
-	const int err = check_no_last_key(s, get_text(host, "name"))
-				?: check_no_backups(s, get_text(host, "name"));
+	const char *name = get_text(host, "name");
+	AUTO(meta_volumes) all = {0};
+	int err = cluster_list_volumes(&s->cl, &all);
 
-	return err ?: GUARD(HOST_SERVES_NOTHING, check_not_owner(s, host));
+	err = err ?: check_no_last_key(s, name, &all) ?: check_no_backups(s, name, &all);
+	return err ?: GUARD(HOST_SERVES_NOTHING, check_not_owner(s, host, &all));
 }
 
 static int mark_leaving(struct site *s, json_t *roster, void *name)
@@ -314,7 +325,8 @@ int members_remove(struct site *s, const char *name, bool force)
 				 "the cluster has no host %s: see \"xbd cluster list\"", name);
 	if (host && host == s->self)
 		return site_fail(s, -EINVAL,
-				 "a host cannot remove itself: run this on another one");
+				 "a host cannot remove itself: run this on another one, or to end "
+				 "the cluster, see \"Starting over\" in xbd(7)");
 	if (host && !get_flag(host, "leaving"))
 		err = GUARD(HOST_SPARES_ETCD, check_quorum_without(s, host))
 			      ?: force ? 0

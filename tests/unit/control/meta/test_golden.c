@@ -272,8 +272,8 @@ static void print_lists(void)
 	static struct meta_sites sites = {
 		.at = {{"far", 2, {"root@a", "b"}, "/id", 22, 1000}, {"near", 1, {"c"}}}};
 	struct meta_backup at[] = {
-		{ID(1), "/b", ID(2), "h", 86400, 60, 7, 3, 0, 1000, 11, 2, {ID(2), ID(3)}},
-		{ID(4), "/", ID(5), "", 1, 0, 1, 1, 0, 0, 0, 1, {ID(5)}},
+		{ID(1), "/b", ID(2), "h", 86400, 60, 7, 3, 0, 1000, 11, false, 2, {ID(2), ID(3)}},
+		{ID(4), "/", ID(5), "", 1, 0, 1, 1, 0, 0, 0, false, 1, {ID(5)}},
 		{ID(6)},
 	};
 	json_auto_t *names = json_object();

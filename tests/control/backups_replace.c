@@ -35,7 +35,8 @@ static void close_volumes(void)
 		close_volume(m.export[v]);
 }
 
-static void undo_replacement(const struct command *restore, unsigned before)
+/* A run that was killed after its commit has left the backup as the content before the repeat. */
+static void undo_replacement(const struct command *restore, unsigned before, bool is_repeat)
 {
 	const json_t *volumes = json_object_get(command_json(restore), "volumes");
 	const struct known former = {"to undo", .states = 1ull << before};
@@ -48,7 +49,7 @@ static void undo_replacement(const struct command *restore, unsigned before)
 						  json_string_value(json_object_get(o, "name")),
 						  json_string_value(json_object_get(o, "undo"))));
 	}
-	(void)take_replaced_content(&former, true);
+	(void)take_replaced_content(&former, !is_repeat);
 }
 
 /* The packets of its coordinator are no steps, so only a time reaches those. */
@@ -83,17 +84,19 @@ void backups_replace_volumes(void)
 	for (unsigned fuse = 1 + random_below(stride > 1 ? stride : 1000), n = 0; m.is_replacing;
 	     fuse += n++ < 150 ? stride : 100) {
 		const unsigned before = m.nstates - 1;
+		unsigned runs = 0;
 		struct command *c;
 
 		close_volumes();
 		do {
+			runs++;
 			c = run_until(format("backup restore %s --replace", path), fuse, is_timed);
 		} while (m.was_killed && chance(20));
 		if (!m.was_killed && !has_succeeded(c) && strcmp(command_code(c), "LOCKED"))
 			violation("not-restored", "xbd %s: %s", c->line, command_errors(c));
 		m.is_replacing = !has_succeeded(c);
 		if (take_replaced_content(k, !m.is_replacing) && !m.is_replacing && chance(50))
-			undo_replacement(c, before);
+			undo_replacement(c, before, runs > 1);
 	}
 	count_event("replacements");
 }

@@ -83,6 +83,7 @@ static int try_heritage(struct schedule_edit *e, struct meta_backup *b, const st
 			const struct xbd_uuid *snapshot, const char *path)
 {
 	AUTO(folder) f = {.cl = e->cl};
+	const struct backup_file *file;
 	const struct backup *source;
 	int err;
 
@@ -90,8 +91,8 @@ static int try_heritage(struct schedule_edit *e, struct meta_backup *b, const st
 		return 0;
 	memcpy(f.path, path, strlen(path) + 1);
 	source = find_source(&f, snapshot);
-	if (!source || strcmp(find_file(source, snapshot)->volume, v->name) ||
-	    uuid_equal(&find_file(source, snapshot)->uuid, &v->uuid))
+	file = source ? find_file(source, snapshot) : NULL;
+	if (!file || strcmp(file->volume, v->name) || uuid_equal(&file->uuid, &v->uuid))
 		return 0;
 	if (GUARD(HEIR_SPARES_WRITER, f.series.at[f.series.n - 1].time > v->created)) {
 		cluster_note(

@@ -8,6 +8,7 @@
 #include "engine/store/recovery/format.h"
 #include "ops/host/content.h"
 #include "ops/host/flush_time.h"
+#include "ops/host/marker.h"
 #include "ops/host/nics.h"
 #include "ops/members/prerequisites.h"
 #include "ops/node/node.h"
@@ -192,7 +193,16 @@ REPLACE(int, offline_format, struct offline *o, const struct store_format_args *
 	return 0;
 }
 
+REPLACE(void, io_disk_info, const struct io_disk *d, struct io_disk_info *out)
+{
+	struct stat st;
+
+	XBD_ASSERT(!stat(open_path, &st));
+	*out = (struct io_disk_info){.id = {.device = st.st_dev, .instance = st.st_ino}};
+}
+
 STUB(struct disk *, io_disk_get, &open_disk, struct io_disk *d)
+STUB(int, marker_write, take_step() ? 0 : -EINTR, int fd)
 STUB(int, offline_reopen, -EIO, struct offline *o, uint64_t table_cache)
 /* The first step of offline_format stands for the wipe too. */
 STUB(bool, store_fits, false, uint64_t bytes, const struct store_format_args *args)

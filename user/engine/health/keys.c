@@ -14,13 +14,17 @@ static bool is_witness(const struct host_view *h)
 	return !strcmp(h->role, "witness");
 }
 
+static bool may_have_key(const struct host_view *h, const char *volume)
+{
+	return !lacks_key(h, volume) && (!is_witness(h) || json_object_get(h->report, "keyless"));
+}
+
 static unsigned count_holders(const struct host_views *all, const char *volume)
 {
 	unsigned n = 0;
 
 	FOR_EACH (h, *all)
-		n += !lacks_key(h, volume) &&
-		     (!is_witness(h) || json_object_get(h->report, "keyless"));
+		n += may_have_key(h, volume);
 	return n;
 }
 
@@ -42,11 +46,9 @@ bool keys_depend_on(const struct host_views *all, const char *volume, const char
 	FOR_EACH (h, *all) {
 		if (lacks_key(h, volume))
 			any_lacks = true;
-		else if (!json_object_get(h->report, "keyless"))
-			continue;
 		else if (!strcmp(h->name, host))
-			has_it = true;
-		else
+			has_it = may_have_key(h, volume);
+		else if (json_object_get(h->report, "keyless"))
 			return false;
 	}
 	return has_it && any_lacks;

@@ -286,7 +286,7 @@ static int check_no_last_key(struct site *s, const char *host, const struct meta
 		if (!err && v->encrypted && keys_depend_on(&hosts, v->name, host))
 			err = site_fail(
 				s, -ERR_UNSAFE,
-				"%s has the only key of volume %s: copy it to another host, "
+				"%s may have the only key of volume %s: copy it to another host, "
 				"or add --force",
 				host, v->name);
 	}

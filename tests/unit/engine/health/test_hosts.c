@@ -112,6 +112,8 @@ static void a_host_that_is_down_is_no_copy_of_a_key(void **state)
 {
 	assert_true(depends_on_first("hll"));
 	assert_true(depends_on_first("hdl"));
+	assert_true(depends_on_first("dll"));
+	assert_false(depends_on_first("dhl"));
 	assert_false(depends_on_first("hhl"));
 	assert_false(depends_on_first("lll"));
 }

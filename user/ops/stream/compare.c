@@ -83,7 +83,7 @@ int target_await_short_chain(struct target *t)
 						   : owner_explain(st.flatten));
 		if (process_is_stopping())
 			return cluster_fail(t->transfer->cl, -EINTR, "interrupted");
-		if (loop_now(t->loop) - progress_ns > TRANSFER_TIMEOUT_MS * NS_MS)
+		if (loop_now(t->loop) - progress_ns > TARGET_TIMEOUT_NS)
 			return cluster_fail(t->transfer->cl, -ERR_STALLED,
 					    "volume %s: " LEDGER_WHY_TOO_DEEP
 					    ", which makes no progress: see \"xbd status\"",
@@ -96,7 +96,7 @@ int target_await_short_chain(struct target *t)
 
 static int hold_snapshot(struct target *t, struct ledger_scratch *hold, uint32_t *block)
 {
-	uint64_t until = loop_now(t->loop) + TRANSFER_TIMEOUT_MS * NS_MS;
+	uint64_t until = loop_now(t->loop) + TARGET_TIMEOUT_NS;
 
 	for (;;) {
 		const struct ledger_scratch *h = (const void *)target_submit(t, &hold->change);

@@ -9,8 +9,9 @@
 #include "ops/stream/stream.h"
 #include "volume/plan.h"
 
-#define TARGET_WRITES 128u
-#define TARGET_MIRROR "xbd mirror" /* the program in the owner's status */
+#define TARGET_WRITES	  128u
+#define TARGET_TIMEOUT_NS (TRANSFER_TIMEOUT_MS * NS_MS)
+#define TARGET_MIRROR	  "xbd mirror" /* the program in the owner's status */
 
 struct target_write {
 	struct blk_request req;

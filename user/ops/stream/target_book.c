@@ -2,8 +2,7 @@
 /* A receive changes the book of its own volume. */
 #include "ops/stream/target.h"
 
-#define TIMEOUT_NS (TRANSFER_TIMEOUT_MS * NS_MS)
-#define POLL_NS	   (10 * NS_MS)
+#define POLL_NS (10 * NS_MS)
 
 const struct ledger_change *target_submit(struct target *t, struct ledger_change *change)
 {
@@ -25,7 +24,7 @@ int target_explain(struct target *t, const struct ledger_change *change)
 
 int target_change(struct target *t, struct ledger_change *change)
 {
-	uint64_t until = loop_now(t->loop) + TIMEOUT_NS;
+	uint64_t until = loop_now(t->loop) + TARGET_TIMEOUT_NS;
 	const struct ledger_change *c;
 
 	while ((c = target_submit(t, change)) && c->res == -EINPROGRESS) {
@@ -41,7 +40,7 @@ int target_change(struct target *t, struct ledger_change *change)
 int target_run_request(void *ctx, const json_t *request, json_t **reply)
 {
 	struct target *t = ctx;
-	uint64_t until = loop_clock() + TIMEOUT_NS;
+	uint64_t until = loop_clock() + TARGET_TIMEOUT_NS;
 
 	for (bool is_new = true;; is_new = false) {
 		bool had_input = t->vol.has_input;

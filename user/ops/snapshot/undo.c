@@ -3,13 +3,17 @@
 
 #include <time.h>
 
+#include "base/guard.h"
+#include "base/time.h"
 #include "control/commit/events.h"
 #include "control/query/book.h"
 #include "engine/health/backups.h"
 #include "ops/snapshot/snapshot.h"
 #include "ops/volume/intents.h"
+#include "sys/io/clock.h"
 
 #define NAME_FORMAT UNDO_SNAPSHOT_PREFIX "%Y-%m-%dT%H%M%SZ"
+#define DAY_NS	    (24 * 3600 * NS_S)
 
 static int read_snapshots(struct op *op, struct book_blocks *out)
 {
@@ -39,17 +43,30 @@ static bool is_undo(const struct xbd_book_snapshot *s)
 	return !(s->flags & XBD_SNAPSHOT_HIDDEN) && undo_owns_snapshot(s->name) && !s->holds[0];
 }
 
+/* It has the content from before a series of attempts, which no backup may have. */
+static const struct xbd_book_snapshot *find_first_of_day(const struct book_blocks *book)
+{
+	const uint64_t now_ns = clock_read_ns(CLOCK_REALTIME);
+
+	FOR_EACH (b, *book)
+		if (is_undo(&b->snapshot) && b->snapshot.time_ns + DAY_NS > now_ns)
+			return &b->snapshot;
+	return NULL;
+}
+
 int undo_prune(struct op *op, unsigned kept)
 {
 	AUTO(book_blocks) book = {0};
 	int err = read_snapshots(op, &book), deleted = 0;
+	const struct xbd_book_snapshot *first =
+		kept ? GUARD(UNDO_KEEPS_FIRST, find_first_of_day(&book)) : NULL;
 	unsigned newer = 0;
 
 	for (size_t i = book.n; !err && i--;) {
 		const struct xbd_book_snapshot *s = &book.at[i].snapshot;
 		int res;
 
-		if (!is_undo(s) || newer++ < kept)
+		if (!is_undo(s) || newer++ < kept || s == first)
 			continue;
 		/* It may be the last to need the parent. */
 		res = meta_is_clone(&op->v) ? intent_request_review(op->cl, &op->v) : 0;

@@ -10,7 +10,10 @@
 
 /* A name for the next one of op->v. */
 int undo_choose_name(struct op *op, char name[XBD_NAME_MAX + 1]);
-/* Deletes all but the newest `kept`, and those with a hold. Returns their number, or an error. */
+/*
+ * Deletes all but the newest `kept`, those with a hold, and unless `kept` is 0 the first of the
+ * last 24 hours. Returns their number, or an error.
+ */
 int undo_prune(struct op *op, unsigned kept);
 /* Deletes all of them, with an event that names the lack of space. Returns likewise. */
 int undo_release_space(struct cluster *cl, const char *volume);

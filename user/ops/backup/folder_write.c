@@ -68,6 +68,20 @@ int folder_pass_on(const struct folder *f, const struct xbd_uuid *owner,
 	return err ?: folder_save_json(f, PATH(f, OWNER_FILE), o);
 }
 
+/* Once its directory exists, a later run removes that. Until then this one may have hung. */
+static int check_newest(const struct folder *f, const struct backup *b)
+{
+	AUTO(entries) list = {0};
+	const int err = folder_list(f, f->path, &list);
+
+	FOR_EACH (e, list)
+		if (folder_has_suffix((*e)->d_name, "") && strcmp((*e)->d_name, b->name) >= 0)
+			return cluster_fail(f->cl, -ERR_LOCKED,
+					    "another process has just written a backup to %s",
+					    f->path);
+	return err;
+}
+
 int folder_begin(const struct folder *f, struct backup *b, uint64_t now)
 {
 	uint64_t newest = 0;
@@ -86,7 +100,7 @@ int folder_begin(const struct folder *f, struct backup *b, uint64_t now)
 		return cluster_fail(f->cl, -ERANGE, "the time is out of range: check the clock");
 	if (mkdir(PATH(f, "%s" UNFINISHED, b->name), 0700))
 		return folder_fail(f, "write to", f->path);
-	return 0;
+	return GUARD(BACKUP_IS_NEWEST, check_newest(f, b));
 }
 
 static int move_backup(const struct folder *f, const char *from, const char *to)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
-members_sim_src = files('actors.c', 'disks.c', 'etcd.c', 'health.c', 'joins.c', 'main.c', 'newcomer.c', 'scenarios.c',
-    'seam.c', 'storage.c')
+members_sim_src = files('actors.c', 'disks.c', 'etcd.c', 'health.c', 'joins.c', 'main.c', 'newcomer.c',
+    'newcomer_disks.c', 'scenarios.c', 'seam.c', 'storage.c')
 members_replaced = custom_target('replaced', input: members_sim_src, output: 'replaced.txt', capture: true,
     command: ['sed', '-nE', '-f', files('../control/replaced.sed'), '@INPUT@'])
 members_guarded = []

@@ -153,6 +153,7 @@ extern struct machine_faults {
 
 /* Also gives the file DISK_BYTES. */
 void disk_write(const char *path, enum content content, const struct content_label *label);
+bool disk_is_in_use(const char *path);
 int newcomer_run_unit(const char *verb, const char *unit);
 /* Does the unit run, and start at boot? */
 bool newcomer_runs(const char *unit);

@@ -12,7 +12,8 @@ write_service_config() {
 	add_packaged_settings
 	text=$(<"$config")
 	text=${text/"$(etcd_settings)"/}
-	printf '%s\n' "${text/export = \{/"export = { host = \"$1\";"}" "$(etcd_settings "${1#export}")" >"$state/$1.conf"
+	[[ $text = *$'\n''etcd = '* ]] || text+=$'\n'$(etcd_settings "${1#export}") # unless a test has its own
+	printf '%s\n' "${text/export = \{/"export = { host = \"$1\";"}" >"$state/$1.conf"
 }
 
 start_service() {

@@ -62,6 +62,7 @@ ctl() {
 }
 
 add_etcd_settings() {
+	sed -i '/^etcd = /d' "$conf"
 	printf 'etcd = { ca_file = "%s"; cert_file = "%s"; copy_dir = "%s"; };\n' "$tmp/ca.pem" "$tmp/host.pem" "$tmp/copies" >>"$conf"
 }
 

@@ -65,11 +65,6 @@ lab_up_xdp() {
 	lab_up --prefer-xdp "$@"
 }
 
-# For tests that have not moved to the export service yet. A test of `xbd export` itself passes `--serve export`.
-lab_up_export() {
-	lab_up --serve export "$@"
-}
-
 # stop_guest HOST: a service that stops with a client leaves the volume open, for its next start.
 stop_guest() {
 	local name=$1-guest guest_pid
@@ -78,6 +73,18 @@ stop_guest() {
 	grep -qs guest.py "/proc/$guest_pid/cmdline" || return 0
 	kill "$guest_pid"
 	wait_until 30 test ! -e "/proc/$guest_pid/exe" || fail "the guest does not exit"
+}
+
+# declare_lost NODE,...: on `export`, as the manual does it.
+declare_lost() {
+	local command dir=/run/xbd-lab/$lab_name
+	stop_guest export
+	nsenter --net="/run/netns/xbdlab-$lab_name-export" -- "$build/user/cmd/xbd" --config "$dir/export.conf" \
+		export vol0 --lost "$1" >"$tmp/lost" 2>&1 &
+	command=$!
+	wait_until 60 grep -q ^ready "$tmp/lost" || fail "vol0 does not open without $1: $(cat "$tmp/lost")"
+	kill $command
+	wait $command || fail "$(cat "$tmp/lost")"
 }
 
 # The process that has vol0 open: in the service, a worker.

@@ -10,7 +10,7 @@ for program in libvirtd virsh; do
 	command -v $program >/dev/null || skip "no $program: run scripts/deps"
 done
 
-# Runs in new mount, UTS and PID namespaces, so that QEMU ends with libvirtd: libvirt_host DIRECTORY STATE NBD VHOST
+# Runs in new mount, UTS and PID namespaces, so that QEMU ends with libvirtd: libvirt_host DIRECTORY STATE SOCKETS
 libvirt_host() {
 	local dir
 	set -e
@@ -22,8 +22,7 @@ libvirt_host() {
 	done
 	mkdir /run/xbd /run/libvirt
 	mount --bind "$1/run" /run/libvirt
-	ln -s "$1/lab/${3##*/}" /run/xbd/vol0.nbd
-	ln -s "$1/lab/${4##*/}" /run/xbd/vol0.vhost
+	ln -s "$1/lab/$3"/vol0.{nbd,vhost} /run/xbd
 	mount --bind "$1/etc" /etc/libvirt
 	mount --bind "$1/../passwd" /etc/passwd
 	mount --bind "$1/../group" /etc/group
@@ -53,7 +52,7 @@ libvirt_start() {
 		max_core = 0
 	END
 	setpriv --pdeathsig KILL nsenter --net="/run/netns/xbdlab-$lab_name-$1" unshare --mount --uts --pid --mount-proc --kill-child \
-		bash -c "$(declare -f libvirt_host); libvirt_host \"\$@\"" - "$dir" "$state" "${sockets[$1]}" "$state/$1.vhost" \
+		bash -c "$(declare -f libvirt_host); libvirt_host \"\$@\"" - "$dir" "$state" "run${1#export}" \
 		>"$state/log/libvirt-$1" 2>&1 &
 	disown # "lab down" ends it
 }

@@ -112,11 +112,6 @@ sites_up() {
 	done
 }
 
-# See lab_up_export.
-sites_up_export() {
-	sites_up --serve export "$@"
-}
-
 # set_link up|down: between the sites.
 set_link() {
 	"${on_host[@]}" ip link set wan "$1"

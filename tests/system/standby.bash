@@ -3,6 +3,7 @@
 # For tests of a lab with two exporting hosts. A test sources lib.bash first, then this.
 
 state=/run/xbd-lab/$lab_name
+# shellcheck disable=SC2034 # for the tests
 declare -A sockets=([export]=$state/nbd.sock [export2]=$state/nbd2.sock)
 
 pid_of() {

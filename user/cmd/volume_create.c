@@ -29,7 +29,8 @@ int create_check_size(struct cli *c)
 		return cli_usage(
 			c,
 			"--size: must be a multiple of 4 KiB, or at least of 512 bytes, and not 0");
-	if (c->line.cmd->id == CMD_volume_create && text && size < BARE_SIZE_MIN &&
+	/* Programs, such as the Proxmox VE plugin, do mean bytes. */
+	if (c->line.cmd->id == CMD_volume_create && !c->line.json && text && size < BARE_SIZE_MIN &&
 	    !text[strspn(text, "0123456789")])
 		return cli_usage(c,
 				 "--size: add a unit, such as %sM or %sG, or %sB for so few bytes",
